@@ -65,12 +65,20 @@ const assets = /** @type {const} */ ({
 });
 const urlOf = (/** @type {{path: string}} */ file) => `${assets.publicPath}/${path.basename(file.path)}`;
 
-const languages = fs.readdirSync("src/text/languages").filter((name) => name !== "en.ts");
-const translations = await build({ ...assets, entryPoints: languages.map((name) => `src/text/languages/${name}`) });
-for (const file of translations.outputFiles) emit(file.path, file.text);
-const TRANSLATIONS = JSON.stringify(
-  Object.fromEntries(translations.outputFiles.map((file) => [path.basename(file.path).split("-")[0], urlOf(file)])),
-);
+const languages = await build({ ...assets, entryPoints: ["src/text/languages/*.ts"] });
+/** @type {Record<string, string>} */
+const translationUrls = {};
+/** @type {Record<string, unknown>} */
+const alertTexts = {};
+for (const file of languages.outputFiles) {
+  const [language = ""] = path.basename(file.path).split("-");
+  alertTexts[language] = (await import(`data:text/javascript,${encodeURIComponent(file.text)}`)).default.alerts;
+  // English is part of the main script.
+  if (language === "en") continue;
+  translationUrls[language] = urlOf(file);
+  emit(file.path, file.text);
+}
+const TRANSLATIONS = JSON.stringify(translationUrls);
 
 const page = await build({
   ...assets,
@@ -100,7 +108,11 @@ const worker = await build({
   ...common,
   entryPoints: ["worker/sw.ts"],
   outdir: output,
-  define: { ASSETS: JSON.stringify([script, styles, unsupported]), TRANSLATIONS },
+  define: {
+    ASSETS: JSON.stringify([script, styles, unsupported]),
+    TRANSLATIONS,
+    ALERT_TEXTS: JSON.stringify(alertTexts),
+  },
 });
 for (const file of worker.outputFiles) emit(file.path, file.text);
 

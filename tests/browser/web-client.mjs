@@ -161,8 +161,11 @@ export class Visitor {
   }
 }
 
-/** @param {"chromium" | "chromium-headless-shell"} program */
-export function launch(program = "chromium") {
+/**
+ * @param {"chromium" | "chromium-headless-shell"} program
+ * @param {string[]} flags
+ */
+export function launch(program = "chromium", flags = []) {
   return puppeteer.launch({
     executablePath: process.env.CHROMIUM ?? `/usr/bin/${program}`,
     args: [
@@ -171,6 +174,7 @@ export function launch(program = "chromium") {
       "--disable-dev-shm-usage",
       // These start further renderers for each profile, which doubles its cost.
       "--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,SpareRendererForSitePerProcess",
+      ...flags,
       ...(process.env.CHROMIUM_ARGS?.split("\n") ?? []),
     ],
     // Chromium exits when the pipe closes, even if this script is killed.

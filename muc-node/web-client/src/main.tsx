@@ -2,8 +2,10 @@
 import { render } from "preact";
 import { fileService } from "./browser/files";
 import { hideInputMethodKeys } from "./browser/keyboard";
-import { language, loadTranslation } from "./browser/language";
-import { notify } from "./browser/notifications";
+import { loadTranslation } from "./browser/language";
+import { keepSubscribed } from "./browser/notification-status";
+import { closeSeenNotifications, notify } from "./browser/notifications";
+import { followTaps, registerWorker } from "./browser/service-worker";
 import { identify, openStores, stayConnected } from "./browser/session";
 import { Client } from "./state/client";
 import { t } from "./text/catalogue";
@@ -16,6 +18,7 @@ const TICK_INTERVAL_MS = 2000;
 async function start() {
   document.getElementById("unsupported")?.remove();
   hideInputMethodKeys();
+  followTaps();
   const identity = identify();
   await loadTranslation();
   render(
@@ -28,11 +31,16 @@ async function start() {
   const { store, tabStore } = openStores(account);
   const connection = new Connection(`${location.origin.replace(/^http/, "ws")}/xmpp-websocket`);
   const client = new Client(connection, account, store, tabStore, fileService);
-  client.onAlert = (alert) => notify(alert, client.preferences.sound);
+  client.onAlert = (alert) => void notify(alert, client.preferences.sound).catch(console.warn);
   render(<App client={client} />, document.body);
 
-  setInterval(() => client.tick(), TICK_INTERVAL_MS);
-  document.addEventListener("visibilitychange", () => client.tick());
+  const tick = () => {
+    client.tick();
+    if (client.connected) keepSubscribed();
+    closeSeenNotifications(client).catch(console.warn);
+  };
+  setInterval(tick, TICK_INTERVAL_MS);
+  document.addEventListener("visibilitychange", tick);
   addEventListener("focus", () => void client.refreshPreferences().catch(ignoreFailure));
   addEventListener("pagehide", () => {
     client.tick();
@@ -46,8 +54,9 @@ async function start() {
     if (client.sortedRooms.some((room) => room.outbox.unsaved.size + room.uploads.items.length > 0))
       event.preventDefault();
   });
-  if ("serviceWorker" in navigator)
-    navigator.serviceWorker.register(`/client/sw.js?language=${language}`, { scope: "/chat" }).catch(console.warn);
+  registerWorker().catch(console.warn);
+  // After a login, the user may close the tab before the first tick.
+  if (session) keepSubscribed();
   await stayConnected(client, connection, session);
 }
 

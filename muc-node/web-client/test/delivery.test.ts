@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "ltx";
-import type { Alert } from "../src/state/context";
+import type { Alert } from "../src/text/alert";
 import { NORMAL_CONFIRMATION_MS, RENEW_INTERVAL_MS, SLOW_CONFIRMATION_MS } from "../src/state/delivery";
 import { Failure } from "../src/xmpp/link";
 import * as ns from "../src/xmpp/ns";
@@ -89,6 +89,6 @@ test("an urgent message notifies and counts like a mention", async () => {
     groupchat("a", "bob", "<body>Lunch</body>"),
     groupchat("b", "bob", `<body>Fire</body>${urgencyHeader().toString()}`),
   );
-  assert.deepEqual(alerts, [{ room: ROOM, title: "Urgent · bob in lobby", text: "Fire", urgent: true }]);
-  assert.deepEqual([room.unread.mentions, room.pinned?.id], [1, "b"]);
+  assert.deepEqual(alerts, [{ room: ROOM, message: "b", title: "Urgent · bob in lobby", text: "Fire", urgent: true }]);
+  assert.deepEqual([room.unread.mentions, room.inbox.pinned?.id], [1, "b"]);
 });

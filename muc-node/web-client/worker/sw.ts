@@ -1,6 +1,6 @@
-// The service worker, which lets the client open without a connection. It caches no user data.
-
-export {};
+// The service worker, which lets the client open without a connection and receives pushes. It caches no user data.
+import { renewSubscription } from "../src/browser/push";
+import { openRoute, showPush } from "./notifications";
 
 declare const self: ServiceWorkerGlobalScope;
 /** The files that the page needs to start. Their names contain content hashes. The build defines this constant. */
@@ -8,13 +8,14 @@ declare const ASSETS: string[];
 declare const TRANSLATIONS: Record<string, string>;
 
 const CACHE = ASSETS.join();
+const LANGUAGE = new URLSearchParams(self.location.search).get("language") ?? "en";
 const PAGE = "/client/index.html";
 const PAGE_TIMEOUT_MS = 3000;
 
 async function install() {
   const cache = await caches.open(CACHE);
   await cache.addAll([PAGE, "/static/icon.svg", ...ASSETS]);
-  const translation = TRANSLATIONS[new URLSearchParams(self.location.search).get("language") ?? ""];
+  const translation = TRANSLATIONS[LANGUAGE];
   if (translation) await cache.add(translation);
   // During a rolling upgrade, the page can come from another release. The browser retries a failed installation.
   const page = await (await cache.match(PAGE))?.text();
@@ -38,18 +39,16 @@ async function loadPage(request: Request) {
   return (await caches.match(PAGE, { cacheName: CACHE })) ?? network;
 }
 
-async function show(url: string) {
-  const [tab] = await self.clients.matchAll({ type: "window" });
-  await (tab ? (await tab.focus()).navigate(url) : self.clients.openWindow(url));
-}
-
 self.addEventListener("install", (event) => event.waitUntil(install()));
 self.addEventListener("activate", (event) => event.waitUntil(activate()));
 
-// Browsers on phones show notifications through the worker.
+self.addEventListener("push", (event) => event.waitUntil(showPush(event.data?.json(), LANGUAGE)));
+self.addEventListener("pushsubscriptionchange", (event) => event.waitUntil(renewSubscription(self.registration)));
 self.addEventListener("notificationclick", (event) => {
   event.notification.close();
-  event.waitUntil(show(`/chat${event.notification.data}`));
+  const { data } = event.notification;
+  // The page of an earlier release supplies a URL fragment.
+  event.waitUntil(openRoute(typeof data === "string" ? Object.fromEntries(new URLSearchParams(data.slice(1))) : data));
 });
 
 self.addEventListener("fetch", (event) => {

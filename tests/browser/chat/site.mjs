@@ -111,6 +111,15 @@ export class Site {
     );
   }
 
+  /** @param {object} fields Further fields of `spec.clients`, for the next start. */
+  configureClients(fields) {
+    const file = `${this.directory}/warren.yaml`;
+    const [first = "", ...others] = fs.readFileSync(file, "utf8").split("\n");
+    const service = JSON.parse(first);
+    Object.assign(service.spec.clients, fields);
+    fs.writeFileSync(file, [JSON.stringify(service), ...others].join("\n"));
+  }
+
   /** Starts the node, unless it is running. */
   async start() {
     if (this.#node) return;

@@ -10,6 +10,9 @@ import { PASSWORD, Site, until } from "./site.mjs";
 
 export { DESKTOP, options, PHONE };
 
+/** The browser must not reach its vendor's push service. */
+const LOOPBACK_ONLY = ["--no-proxy-server", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE localhost, EXCLUDE 127.0.0.1"];
+
 const directory = fs.mkdtempSync(path.join(os.tmpdir(), "warren-chat-"));
 export const hq = new Site("hq", options.ports.slice(0, 5), directory, options);
 export const ship = new Site("ship", options.ports.slice(5), directory, options);
@@ -139,6 +142,7 @@ export class User extends Visitor {
         }
       }
       Object.assign(window, { Notification: Recorder });
+      ServiceWorkerRegistration.prototype.showNotification = async (title, content = {}) => void new Recorder(title, content);
       const { start } = OscillatorNode.prototype;
       OscillatorNode.prototype.start = function (when = 0) {
         start.call(this, when);
@@ -199,6 +203,9 @@ async function newTab(profile) {
   return user;
 }
 
+/** Opens a tab in the only profile that is not incognito, which push requires. */
+export const persistentTab = () => newTab(browser?.defaultBrowserContext());
+
 /**
  * @param {string} url
  * @param {User} [sibling] A tab of the same browser profile. Without one, the profile is new.
@@ -247,7 +254,7 @@ export async function runStory(phrase) {
   try {
     const [story, ...others] = stories.filter(({ title }) => title.toLowerCase().replace(/\W+/g, "_").includes(phrase));
     assert.ok(story && others.length === 0, `${options.story} must select exactly one story`);
-    [browser] = await Promise.all([launch(story.program), ...sites.map((site) => site.start())]);
+    [browser] = await Promise.all([launch(story.program, LOOPBACK_ONLY), ...sites.map((site) => site.start())]);
     await story.body();
     assert.deepEqual(
       [...users].flatMap((user) => user.violations),

@@ -1,4 +1,5 @@
 // The root of the protocol state. It keeps the room list equal to the account's bookmarks, and routes stanzas.
+import type { Alert } from "../text/alert";
 import { t } from "../text/catalogue";
 import { localpartFor } from "../text/localpart";
 import * as stored from "../xmpp/account";
@@ -7,8 +8,9 @@ import { startConversation } from "../xmpp/conversations";
 import { Failure, ignoreFailure, ignoreRefusal, type Link } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
 import { attr, bare, childText, type Element, newId, resource, xml } from "../xmpp/stanza";
+import { parseReadState } from "../xmpp/unread";
 import { Blocklist } from "./blocklist";
-import type { Account, Alert, Context } from "./context";
+import type { Account, Context } from "./context";
 import { Directory } from "./directory";
 import type { FileService } from "./files";
 import { Invitations } from "./invitations";
@@ -18,6 +20,8 @@ import { Room } from "./room";
 import { OUTBOX_PREFIX, type Store } from "./store";
 
 const ROOMS_KEY = "rooms";
+/** Older preferences are read again before a notification, because another device may have changed them. */
+const MAX_PREFERENCES_AGE_MS = 10_000;
 
 export class Client implements Context {
   readonly rooms = new Map<string, Room>();
@@ -25,7 +29,7 @@ export class Client implements Context {
   readonly directory: Directory;
   readonly invitations: Invitations;
   readonly privateChats: PrivateChats;
-  preferences: stored.Preferences = { words: [], sound: true, notify: {} };
+  preferences: stored.Preferences = { words: [], sound: true, dnd: false, quietUrgent: false, notify: {} };
   availability = { show: "", status: "" };
   /** The client is logged in, and has loaded the account's data. */
   connected = false;
@@ -36,7 +40,8 @@ export class Client implements Context {
   onChange?: () => void;
   onAlert?: (alert: Alert) => void;
   #unsaved = false;
-  #hasPreferences = false;
+  #preferencesReadAt = 0;
+  #preferencesRefresh?: Promise<void>;
   /** The rooms whose bookmark the node has not confirmed. A reconnect must not drop them from the list. */
   readonly #unconfirmed = new Set<Room>();
 
@@ -62,6 +67,11 @@ export class Client implements Context {
     );
   }
 
+  get inboxCount() {
+    const counts = [...this.rooms.values()].map((room) => room.addressed);
+    return [...counts, ...this.privateChats.all.map((chat) => chat.unread)].reduce((sum, count) => sum + count, 0);
+  }
+
   changed() {
     this.#unsaved = true;
     this.onChange?.();
@@ -78,8 +88,18 @@ export class Client implements Context {
     this.changed();
   }
 
-  alert(alert: Alert) {
-    if (this.availability.show !== "dnd") this.onAlert?.(alert);
+  /** The node applies the same rules to push. */
+  alert(alert: Alert, isWanted = () => true) {
+    if (!alert.urgent && !isWanted()) return;
+    const decide = () => {
+      const { dnd, quietUrgent } = this.preferences;
+      if (alert.urgent ? !(dnd && quietUrgent) : !dnd && isWanted()) this.onAlert?.(alert);
+    };
+    if (Date.now() - this.#preferencesReadAt < MAX_PREFERENCES_AGE_MS) return decide();
+    this.#preferencesRefresh ??= this.refreshPreferences()
+      .catch(ignoreFailure)
+      .finally(() => (this.#preferencesRefresh = undefined));
+    void this.#preferencesRefresh.then(decide);
   }
 
   async onOnline() {
@@ -87,7 +107,7 @@ export class Client implements Context {
     const [items, positions] = await Promise.all([
       stored.fetchItems(link, ns.BOOKMARKS),
       stored.fetchItems(link, ns.DISPLAYED),
-      this.#hasPreferences || this.refreshPreferences(),
+      this.#preferencesReadAt > 0 || this.refreshPreferences(),
     ]);
     const bookmarks = items.map(stored.parseBookmark);
     for (const [jid, room] of this.rooms) {
@@ -95,7 +115,7 @@ export class Client implements Context {
       else if (!bookmarks.some((bookmark) => bookmark.jid === jid)) this.#applyBookmark({ jid });
     }
     for (const bookmark of bookmarks) this.#applyBookmark(bookmark);
-    for (const item of positions) this.rooms.get(attr(item, "id"))?.unread.adopt(stored.parseReadPosition(item));
+    for (const item of positions) this.rooms.get(attr(item, "id"))?.unread.adopt(parseReadState(item));
     // This releases the stored notifications, whose handling depends on the room list.
     link.send(xml("presence", {}, capabilities()));
     this.connected = true;
@@ -189,14 +209,23 @@ export class Client implements Context {
   }
 
   #adoptPreferences(preferences: stored.Preferences) {
-    this.#hasPreferences = true;
+    this.#preferencesReadAt = Date.now();
     const wordsChanged = preferences.words.join() !== this.preferences.words.join();
     this.preferences = preferences;
+    const { show, status } = this.availability;
+    if (preferences.dnd !== (show === "dnd")) this.#announceAvailability(preferences.dnd ? "dnd" : "", status);
     if (wordsChanged && this.connected) this.rooms.forEach((room) => room.recount());
     this.changed();
   }
 
-  setAvailability(show: string, status: string) {
+  /** "Do not disturb" belongs to the account. The other states and the status message belong to this tab. */
+  async setAvailability(show: string, status: string) {
+    const dnd = show === "dnd";
+    if (dnd !== this.preferences.dnd) await this.updatePreferences((preferences) => (preferences.dnd = dnd));
+    this.#announceAvailability(show, status);
+  }
+
+  #announceAvailability(show: string, status: string) {
     if (show === this.availability.show && status === this.availability.status) return;
     this.availability = { show, status };
     for (const room of this.rooms.values()) {
@@ -209,7 +238,7 @@ export class Client implements Context {
     if (room.state !== "ready") {
       const items = await stored.fetchItems(this.link, ns.DISPLAYED, room.jid);
       const item = items.find((other) => attr(other, "id") === room.jid);
-      if (item && room.unread.adopt(stored.parseReadPosition(item))) room.recount();
+      if (item && room.unread.adopt(parseReadState(item))) room.recount();
     }
     if (room.state !== "left") await room.enter();
   }
@@ -290,7 +319,7 @@ export class Client implements Context {
     } else if (items && attr(items, "node") === ns.DISPLAYED) {
       for (const item of items.getChildren("item")) {
         const room = this.rooms.get(attr(item, "id"));
-        if (room?.unread.adopt(stored.parseReadPosition(item))) room.recount();
+        if (room?.unread.adopt(parseReadState(item))) room.recount();
       }
     }
   }

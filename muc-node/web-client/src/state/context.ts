@@ -1,4 +1,5 @@
 // What the parts of the protocol state share.
+import type { Alert } from "../text/alert";
 import type { Preferences } from "../xmpp/account";
 import type { Link } from "../xmpp/link";
 import type { Directory } from "./directory";
@@ -23,16 +24,8 @@ export interface Account {
   allSites?: boolean;
   /** Present if the user may upload files. */
   upload?: { maxBytes: number } | null;
-}
-
-export interface Alert {
-  room: string;
-  /** The other person, if the message is private. */
-  person?: string;
-  title: string;
-  text: string;
-  /** The notification stays until the user dismisses it. */
-  urgent?: boolean;
+  /** `ntfy` is true if the account page offers it. */
+  push?: { ntfy: boolean };
 }
 
 export interface Context {
@@ -47,5 +40,6 @@ export interface Context {
   changed(): void;
   /** Tells the user about a failure or an event that belongs to no message. `place` is usually a room's address. */
   report(problem: unknown, place: string): void;
-  alert(alert: Alert): void;
+  /** Notifies the user. `isWanted` applies the choice for the room, which an urgent message ignores. */
+  alert(alert: Alert, isWanted?: () => boolean): void;
 }

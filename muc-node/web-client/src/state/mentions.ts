@@ -55,6 +55,12 @@ export class Mentions {
       .sort((a, b) => rank(a) - rank(b));
   }
 
+  /** Whether `partial` can become `@all`, which needs the same right as an urgent message. */
+  offersAll(partial = "") {
+    const { info, partner, maySendUrgent } = this.room;
+    return !!info && !partner && maySendUrgent && /^[@＠](?:al{0,2})?$/i.test(partial);
+  }
+
   /** Returns the text to insert, which distinguishes `person` from the other `suggested` people. */
   choose(person: Person, suggested: Person[]) {
     const uri = person.jid ? accountUri(person.jid) : `xmpp:${this.room.jid}/${encodeURIComponent(person.name)}`;

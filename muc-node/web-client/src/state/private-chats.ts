@@ -1,5 +1,6 @@
 // Private messages between occupants, for people who can have no stored conversation: guests, for example.
 // No site stores them, so they last only as long as the tab.
+import { wordAlert } from "../text/alert";
 import { t } from "../text/catalogue";
 import { sendChecked } from "../xmpp/administration";
 import { type Entry, parseEntry } from "../xmpp/entry";
@@ -97,7 +98,8 @@ export class PrivateChats {
       const chat = this.open(room, entry.author, entry.nick);
       if (entry.kind === "text") {
         chat.unread++;
-        this.context.alert({ room, person: chat.person, title: t.privateFrom(entry.nick), text: entry.text });
+        const alert = wordAlert({ room, author: entry.nick, text: entry.text, private: true }, t.alerts);
+        this.context.alert({ ...alert, person: chat.person });
       }
       this.#add(chat, entry);
     }

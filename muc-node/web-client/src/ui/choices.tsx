@@ -5,6 +5,7 @@ import { t } from "../text/catalogue";
 import type { Person } from "../xmpp/people";
 import { Avatar } from "./avatar";
 import { arrowStep } from "./hooks";
+import { Icon } from "./icon";
 import { PersonName } from "./person-name";
 
 export const MAX_CHOICES = 8;
@@ -22,6 +23,18 @@ export function PersonLabel({ person }: { person: Person }) {
       <span class="grow">
         <PersonName person={person} />
         <small>{person.jid}</small>
+      </span>
+    </>
+  );
+}
+
+export function EveryoneLabel() {
+  return (
+    <>
+      <Icon name="people" />
+      <span class="grow">
+        @all
+        <small>{t.allHint}</small>
       </span>
     </>
   );

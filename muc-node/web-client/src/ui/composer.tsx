@@ -8,7 +8,7 @@ import { t } from "../text/catalogue";
 import { parseCommand } from "../text/commands";
 import { summaryOf } from "../text/format";
 import { Attach, ChosenFile } from "./attach";
-import { PersonLabel, useChoices } from "./choices";
+import { EveryoneLabel, PersonLabel, useChoices } from "./choices";
 import { complete, finishedShortCode, MAX_SUGGESTIONS, partialOf, usePeople } from "./completion";
 import { Problem } from "./controls";
 import { EmojiButton } from "./dialogs/emoji-picker";
@@ -99,6 +99,12 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
     label: suggestion.label,
     pick: () => insert(`${suggestion.text} `, partial?.length),
   }));
+  if (room?.mentions.offersAll(partial)) {
+    const all = { key: "@all", label: <EveryoneLabel />, pick: () => insert("@all ", partial?.length) };
+    // It comes last until it is spelled out, so that completing a name does not notify a whole room.
+    if (partial?.length === all.key.length) names.unshift(all);
+    else names.push(all);
+  }
   const choices = useChoices([...names, ...others], ["Enter", "Tab"]);
 
   const { upload } = client.account;

@@ -1,4 +1,4 @@
-// The data that an account shares between its devices: bookmarks, read positions and preferences.
+// The data that an account shares between its devices: bookmarks and preferences.
 import { parsePartner } from "./conversations";
 import type { Named } from "./discovery";
 import { ignoreRefusal, type Link } from "./link";
@@ -20,13 +20,17 @@ export interface Bookmark {
 export interface Preferences {
   words: string[];
   sound: boolean;
+  /** "Do not disturb". The node applies this and the following fields to push. */
+  dnd: boolean;
+  /** "Do not disturb" also silences urgent messages. */
+  quietUrgent: boolean;
   /** For each room: "all", "mentions" or "none". */
   notify: Record<string, string>;
 }
 
 const pubsub = (link: Link, type: "get" | "set", action: Element) =>
   link.request(type, undefined, xml("pubsub", { xmlns: ns.PUBSUB }, action));
-const publish = (link: Link, node: string, id: string, payload: Element) =>
+export const publish = (link: Link, node: string, id: string, payload: Element) =>
   pubsub(link, "set", xml("publish", { node }, xml("item", { id }, payload)));
 
 export const retractItem = (link: Link, node: string, id: string) =>
@@ -60,17 +64,6 @@ export function publishBookmark(link: Link, { jid, name, nick, password, extensi
   );
 }
 
-export const parseReadPosition = (item: Element) => attr(item.getChild("displayed")?.getChild("stanza-id"), "id");
-
-export function publishReadPosition(link: Link, room: string, id: string) {
-  return publish(
-    link,
-    ns.DISPLAYED,
-    room,
-    xml("displayed", { xmlns: ns.DISPLAYED }, xml("stanza-id", { xmlns: ns.SID, by: room, id })),
-  );
-}
-
 const preferencesQuery = (...children: Element[][]) =>
   xml("query", { xmlns: ns.PRIVATE }, xml("preferences", { xmlns: ns.PREFERENCES }, ...children));
 
@@ -81,6 +74,8 @@ export async function fetchPreferences(link: Link): Promise<Preferences> {
   return {
     words: stored?.getChildren("word").map((word) => word.getText()) ?? [],
     sound: !stored?.getChild("silent"),
+    dnd: !!stored?.getChild("dnd"),
+    quietUrgent: !!stored?.getChild("quiet-urgent"),
     notify: Object.fromEntries(
       stored?.getChildren("room").map((room) => [attr(room, "jid"), attr(room, "notify")]) ?? [],
     ),
@@ -90,5 +85,7 @@ export async function fetchPreferences(link: Link): Promise<Preferences> {
 export function storePreferences(link: Link, preferences: Preferences) {
   const words = preferences.words.map((word) => xml("word", {}, word));
   const rooms = Object.entries(preferences.notify).map(([jid, notify]) => xml("room", { jid, notify }));
-  return link.request("set", undefined, preferencesQuery(words, rooms, preferences.sound ? [] : [xml("silent")]));
+  const flags = { silent: !preferences.sound, dnd: preferences.dnd, "quiet-urgent": preferences.quietUrgent };
+  const setFlags = Object.entries(flags).flatMap(([name, isSet]) => (isSet ? [xml(name)] : []));
+  return link.request("set", undefined, preferencesQuery(words, rooms, setFlags));
 }
