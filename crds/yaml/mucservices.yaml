@@ -496,6 +496,97 @@ spec:
                             type: object
                         type: object
                     type: object
+                  notifications:
+                    description: "Push notifications, which reach users who have no client open. They need publicUrl. Default: none."
+                    nullable: true
+                    properties:
+                      caSecretRef:
+                        description: "The Secret key that holds the CA certificates (PEM) for verifying ntfy and pushOrigins. Default: the public CAs."
+                        nullable: true
+                        properties:
+                          key:
+                            description: >-
+                              The key in the Secret's `data` or `stringData`. A password or token must not
+                              end with a line break.
+                            maxLength: 253
+                            minLength: 1
+                            type: string
+                          name:
+                            description: The name of the Secret, in the same namespace.
+                            maxLength: 253
+                            minLength: 1
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            type: string
+                        required:
+                        - key
+                        - name
+                        type: object
+                      ntfy:
+                        description: The ntfy server that users may subscribe to. It needs no Internet access.
+                        nullable: true
+                        properties:
+                          includeText:
+                            description: |-
+                              Whether notifications contain the message's text, which the server can then read. They always name the author
+                              and the room. Default false.
+                            nullable: true
+                            type: boolean
+                          publicUrl:
+                            description: "The address at which phones reach the server. Default: url."
+                            maxLength: 512
+                            minLength: 1
+                            nullable: true
+                            type: string
+                          tokenSecretRef:
+                            description: |-
+                              The Secret key that holds an access token with write access to the topics `warren-*`. Default: the nodes post
+                              anonymously.
+                            nullable: true
+                            properties:
+                              key:
+                                description: >-
+                                  The key in the Secret's `data` or `stringData`. A password or token must not
+                                  end with a line break.
+                                maxLength: 253
+                                minLength: 1
+                                type: string
+                              name:
+                                description: The name of the Secret, in the same namespace.
+                                maxLength: 253
+                                minLength: 1
+                                pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                                type: string
+                            required:
+                            - key
+                            - name
+                            type: object
+                          url:
+                            description: >-
+                              The address to which the nodes post, without a topic, such as
+                              `https://ntfy.example.org`.
+                            maxLength: 512
+                            minLength: 1
+                            type: string
+                        required:
+                        - url
+                        type: object
+                      pushOrigins:
+                        description: |-
+                          Further Web Push services that browsers may use, such as `https://push.example.org`. Users can make the nodes
+                          post to any path there. At most 16 entries.
+                        items:
+                          maxLength: 512
+                          minLength: 1
+                          type: string
+                        maxItems: 16
+                        type: array
+                      webPush:
+                        description: |-
+                          Whether browsers may subscribe to Web Push. The nodes then post encrypted notifications to the push services of
+                          Apple, Google, Microsoft and Mozilla. Default false.
+                        nullable: true
+                        type: boolean
+                    type: object
                   oidc:
                     description: The OpenID Connect provider through which users log in.
                     nullable: true

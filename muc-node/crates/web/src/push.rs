@@ -11,12 +11,12 @@ mod transport;
 mod vapid;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::{Notify, watch};
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval};
 use warren_accounts::Error;
 use warren_model::notification::Notification;
 use warren_model::push::{Push, Target};

@@ -1,9 +1,10 @@
 //! Push services that fail, are slow or are not allowed.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 use warren_testkit::push::{PushService, Response};
 
 use super::client::{self, http, submit};

@@ -4,8 +4,9 @@
 //! slow service nor a burst of ordinary notifications delays the rest.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use tokio::time::Instant;
 use warren_model::backoff::Backoff;
 use warren_model::push::Push;
 

@@ -144,8 +144,8 @@ fn interpret(service: &Service, response: &Response<Vec<u8>>) -> Result<(), Fail
     let wait = retry_after(response).unwrap_or_default();
     let is_ntfy = *service == Service::Ntfy;
     Err(match status.as_u16() {
-        200..300 => return Ok(()),
-        300..400 => Failure::Refused(format!("{cause}, and redirects are not followed")),
+        200..=299 => return Ok(()),
+        300..=399 => Failure::Refused(format!("{cause}, and redirects are not followed")),
         401 | 403 if is_ntfy => {
             Failure::Refused(format!("{cause}: the site needs a token that may write to the topics warren-*"))
         }
