@@ -67,10 +67,16 @@ spec:
         page.split_once("id=\"ntfy-topic\">").unwrap().1.split('<').next().unwrap().to_owned()
     }
 
-    /// Posts an urgent message, and returns its id.
-    pub async fn page(&self, text: &str) -> String {
+    /// Posts an urgent message.
+    pub async fn page(&self, text: &str) {
         let response = http(self.site.addr, &format!("POST /hooks/bridge/siren/{TOKEN}"), &[], text).await;
-        response.json()["id"].as_str().unwrap().to_owned()
+        assert_eq!(response.status, 200, "{response:?}");
+    }
+
+    /// The stanza id of the message with this text.
+    pub async fn id_of(&self, text: &str) -> String {
+        let log = self.site.log("bridge").await;
+        log.iter().find(|entry| entry["body"] == text).unwrap()["id"].as_str().unwrap().to_owned()
     }
 
     async fn await_count(&self, channel: &str, outcome: &str, count: u32) {
@@ -158,8 +164,9 @@ async fn refusals_and_redirects_are_final_and_only_404_and_410_end_the_subscript
     {
         service.respond(response);
         push.subscribe(&service.subscription("secret-path")).await;
-        let id = push.page(&format!("alert {i}")).await;
-        assert_eq!(service.next().await.payload["id"], id);
+        let text = format!("alert {i}");
+        push.page(&text).await;
+        assert_eq!(service.next().await.payload["text"], text);
         push.await_count("web_push", outcome, count).await;
         assert_eq!(push.site.get("/session", &push.cookie).await.json()["push"]["subscribed"], outcome != "gone");
     }

@@ -27,12 +27,13 @@ async fn ntfy_with_the_access_control_of_the_manual_delivers_an_urgent_message()
     let push = PushSite::start(&format!("ntfy: {{url: '{}'}}", ntfy.url()), token).await;
     let mut phone = ntfy.subscribe(&push.create_topic().await).await.unwrap();
     assert!(push.post("/account", "ntfy=test").await.body.contains("needs a token"));
-    println!("{}", push.site.wait_for_finding("status", "ntfy responded with 403").await);
+    push.site.wait_for_finding("status", "ntfy responded with 403").await;
 
     push.site.edit(SERVICE_FILE, "ntfy: {", "ntfy: {tokenSecretRef: {name: push, key: value}, ");
     push.site.ok("reload").await;
     push.site.wait_until("status", |status| !status.contains("PushServiceFailing")).await;
-    let id = push.page(TEXT).await;
+    push.page(TEXT).await;
+    let id = push.id_of(TEXT).await;
     let message = timeout(TIMEOUT, phone.next()).await.unwrap().unwrap();
     assert_eq!(message["priority"], 5);
     assert_eq!(message["title"], "Urgent message from siren in bridge");
@@ -72,7 +73,8 @@ async fn independent_implementation_verifies_and_decrypts_web_push_over_https() 
     let response = push.post("/push/test", "").await;
     assert_eq!(response.status, 204, "{response:?}");
     assert_eq!(read().await, json!({"test": true}));
-    let id = push.page(TEXT).await;
+    push.page(TEXT).await;
+    let id = push.id_of(TEXT).await;
     let expected = json!({
         "room": BRIDGE, "id": id, "name": "bridge", "author": "siren", "text": TEXT,
         "private": false, "urgent": true, "attempt": 1, "count": 1,
