@@ -9,7 +9,9 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_model::notification::{PushRequest, Reason};
 use warren_model::people::{Coverage, Header, List, People};
-use warren_model::{Affiliation, Anonymity, BookmarkFor, Group, RoomConfig, UrgentPosts, UserCreated, Webhook};
+use warren_model::{
+    Affiliation, AffiliationRow, Anonymity, BookmarkFor, Group, RoomConfig, Row, UrgentPosts, UserCreated, Webhook,
+};
 use warren_room::command::{Post, RoomCommand};
 use warren_room::{Effect, Input, NewRoom, Site, conversation};
 use warren_xmpp::ns;
@@ -196,7 +198,10 @@ fn room_of_a_user_notifies_people_who_never_joined_only_if_it_is_in_their_list()
         let mut config = config();
         config.owners.user_created = Some(UserCreated::default());
         config.owners.bookmark = bookmark;
-        assert_eq!(pushed(&write(&mut room_with(config), ALICE, "fire", URGENT)), expected);
+        let mut room = room_with(config);
+        room.commit(vec![Row::Affiliation(AffiliationRow::new(account("mia"), Affiliation::Member))]);
+        room.restart();
+        assert_eq!(pushed(&write(&mut room, ALICE, "fire", URGENT)), expected);
     }
 }
 

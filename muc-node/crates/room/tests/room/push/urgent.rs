@@ -1,6 +1,6 @@
 //! The repeats of urgent notifications, and what ends them.
 
-use warren_model::{History, RecordRow, Row, Uplink};
+use warren_model::{History, RecordRow, Uplink};
 
 use super::*;
 use crate::harness::{Sites, federated};
