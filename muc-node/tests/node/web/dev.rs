@@ -93,7 +93,7 @@ async fn two_sites_share_the_lobby_until_ctrl_c() {
 async fn urgent_message_passes_the_backlog_after_the_link_was_cut_and_slowed() -> anyhow::Result<()> {
     const HQ_ROOM: &str = "lobby@rooms.hq.localhost";
     let mut dev = Dev::start(&["--two-sites"]).await;
-    let mut alice = Connector::plain(dev.xmpp[0], "hq.localhost").guest().await?;
+    let mut alice = Connector::plain(dev.xmpp[0], "hq.localhost").login("alice", "warren-demo").await?;
     let mut bob = Connector::plain(dev.xmpp[1], "ship.localhost").guest().await?;
     alice.join(HQ_ROOM, "Alice").await?;
     bob.join("lobby@rooms.ship.localhost", "Bob").await?;

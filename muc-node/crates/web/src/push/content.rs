@@ -35,31 +35,34 @@ pub(super) fn for_ntfy(notification: Option<&Notification>, config: &NtfyConfig,
     let Some(notification) = notification else {
         return json!({"topic": topic, "title": "Test notification", "message": "Notifications work.", "click": chat_url});
     };
-    let kind = match (notification.is_urgent, notification.is_private) {
-        (true, _) => "Urgent message",
-        (false, true) => "Private message",
-        (false, false) => "Message",
+    let room = shorten(&notification.room_name, MAX_NAME_BYTES);
+    let mut title = match (notification.is_private, room.is_empty()) {
+        (false, _) => room,
+        (true, true) => "Private message".to_owned(),
+        (true, false) => format!("Private message in {room}"),
     };
-    let mut title = vec![format!("{kind} from {}", shorten(&notification.author, MAX_NAME_BYTES))];
-    if !notification.room_name.is_empty() {
-        title.push(format!("in {}", shorten(&notification.room_name, MAX_NAME_BYTES)));
+    if notification.is_urgent {
+        title.insert_str(0, "Urgent: ");
     }
     if notification.count > 1 {
-        title.push(format!("(and {} more)", notification.count - 1));
+        title = format!("{title}, {} messages", notification.count);
     }
     if notification.attempt > 1 {
-        title.push("(reminder)".to_owned());
+        title.push_str(" (reminder)");
     }
-    // ntfy replaces an empty message with the word "triggered".
-    let has_text = config.include_text && !notification.text.trim().is_empty();
-    let message = if has_text { shorten(&notification.text, MAX_TEXT_BYTES) } else { "Tap to read it.".to_owned() };
+    let author = shorten(&notification.author, MAX_NAME_BYTES);
+    let message = if config.include_text && !notification.text.is_empty() {
+        format!("{author}: {}", shorten(&notification.text, MAX_TEXT_BYTES))
+    } else {
+        format!("From {author}")
+    };
     let fragment = form_urlencoded::Serializer::new(String::new())
         .append_pair("room", notification.room.as_str())
         .extend_pairs(notification.id.as_deref().map(|id| ("message", id)))
         .finish();
     json!({
         "topic": topic,
-        "title": title.join(" "),
+        "title": title,
         "message": message,
         "priority": if notification.is_urgent { NTFY_MAX_PRIORITY } else { NTFY_DEFAULT_PRIORITY },
         "click": format!("{chat_url}#{fragment}"),
@@ -102,13 +105,13 @@ pub(super) mod tests {
             for_ntfy(Some(&notification), &config, "t", "https://chat.test/chat")
         };
         let expected = json!({
-            "topic": "t", "title": "Message from Ann in Operations", "message": "Tap to read it.", "priority": 3,
+            "topic": "t", "title": "Operations", "message": "From Ann", "priority": 3,
             "click": "https://chat.test/chat#room=ops%40rooms.test&message=a%26b",
         });
         assert_eq!(post(notification(), false), expected);
         let urgent = post(Notification { is_urgent: true, attempt: 2, count: 3, ..notification() }, true);
-        assert_eq!(urgent["title"], "Urgent message from Ann in Operations (and 2 more) (reminder)");
-        assert_eq!(urgent["message"], "brake failed");
+        assert_eq!(urgent["title"], "Urgent: Operations, 3 messages (reminder)");
+        assert_eq!(urgent["message"], "Ann: brake failed");
         assert_eq!(urgent["priority"], 5);
     }
 

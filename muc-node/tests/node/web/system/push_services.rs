@@ -36,7 +36,7 @@ async fn ntfy_with_the_access_control_of_the_manual_delivers_an_urgent_message()
     let id = push.id_of(TEXT).await;
     let message = timeout(TIMEOUT, phone.next()).await.unwrap().unwrap();
     assert_eq!(message["priority"], 5);
-    assert_eq!(message["title"], "Urgent message from siren in bridge");
+    assert_eq!(message["title"], "Urgent: bridge");
     let room = BRIDGE.replace('@', "%40");
     assert_eq!(message["click"], format!("http://localhost:{}/chat#room={room}&message={id}", push.site.addr.port()));
     assert!(!message.to_string().contains("Bremse"), "{message}");
@@ -51,7 +51,8 @@ async fn urgent_messages_with_their_text_outlast_the_rate_limit_of_ntfy() {
     push.post("/account", "ntfy=test").await;
     assert!(push.post("/account", "ntfy=test").await.body.contains("visitor-request-limit-exempt-hosts"));
     push.page(TEXT).await;
-    while timeout(TIMEOUT, phone.next()).await.expect("the message").unwrap()["message"] != TEXT {}
+    let expected = format!("siren: {TEXT}");
+    while timeout(TIMEOUT, phone.next()).await.expect("the message").unwrap()["message"] != expected {}
 }
 
 #[tokio::test]
