@@ -1,15 +1,19 @@
 //! Static files: those of the pages, which are part of the binary, and the web client, which is installed beside it.
 
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use axum::Extension;
 use axum::extract::{self, Request};
 use axum::http::header::{
-    CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_MODIFIED_SINCE, IF_NONE_MATCH, VARY,
+    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_SECURITY_POLICY, CONTENT_TYPE, ETAG, IF_MODIFIED_SINCE,
+    IF_NONE_MATCH, VARY,
 };
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use data_encoding::BASE64URL_NOPAD;
+use flate2::Compression;
+use flate2::read::GzEncoder;
 use sha2::{Digest, Sha256};
 use tower_http::services::ServeDir;
 
@@ -27,6 +31,8 @@ const DEFAULT_DIRECTORIES: [&str; 3] = ["../share/warren/web-client", "share/war
 
 /// Browsers keep the files, but ask whether they have changed.
 const REVALIDATE: &str = "no-cache";
+/// For the icon, which a browser would revalidate five times during one visit.
+const ONE_DAY: &str = "public, max-age=86400";
 /// For the files in `assets/`, whose names contain a hash of their content.
 const IMMUTABLE: &str = "public, max-age=31536000, immutable";
 
@@ -51,10 +57,18 @@ pub(super) async fn builtin(
         _ => return Err(Refusal::not_found()),
     };
     let etag = format!("W/\"{}\"", BASE64URL_NOPAD.encode(&Sha256::digest(body)[..12]));
-    let caching = [(ETAG, etag.as_str()), (CACHE_CONTROL, REVALIDATE)];
+    let lifetime = if name == "icon.svg" { ONE_DAY } else { REVALIDATE };
+    let caching = [(ETAG, etag.as_str()), (CACHE_CONTROL, lifetime), (VARY, "accept-encoding")];
     let cached = request.get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     if cached.is_some_and(|tags| headers::lists(tags, &etag)) {
         return Ok((StatusCode::NOT_MODIFIED, caching).into_response());
+    }
+    let encodings = request.get(ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let mut compressed = Vec::new();
+    if encodings.split(',').any(|encoding| encoding.trim() == "gzip")
+        && GzEncoder::new(body.as_bytes(), Compression::default()).read_to_end(&mut compressed).is_ok()
+    {
+        return Ok((caching, [(CONTENT_TYPE, content_type), (CONTENT_ENCODING, "gzip")], compressed).into_response());
     }
     Ok((caching, [(CONTENT_TYPE, content_type)], body).into_response())
 }
@@ -140,7 +154,6 @@ async fn read_file(directory: &Path, request: Request) -> Result<Response, Refus
 #[cfg(test)]
 mod tests {
     use axum::body::Body;
-    use axum::http::header::{ACCEPT_ENCODING, CONTENT_ENCODING};
 
     use super::*;
 
