@@ -2,7 +2,7 @@
 import { render } from "preact";
 import { fileService } from "./browser/files";
 import { hideInputMethodKeys } from "./browser/keyboard";
-import { loadTranslation } from "./browser/language";
+import { language, loadTranslation } from "./browser/language";
 import { keepSubscribed } from "./browser/notification-status";
 import { closeSeenNotifications, notify } from "./browser/notifications";
 import { followTaps, registerWorker } from "./browser/service-worker";
@@ -54,7 +54,7 @@ async function start() {
     if (client.sortedRooms.some((room) => room.outbox.unsaved.size + room.uploads.items.length > 0))
       event.preventDefault();
   });
-  registerWorker().catch(console.warn);
+  registerWorker(language).catch(console.warn);
   // After a login, the user may close the tab before the first tick.
   if (session) keepSubscribed();
   await stayConnected(client, connection, session);

@@ -7,7 +7,9 @@ import { addAccount, bot, device, hq, persistentTab, tab, test } from "./world.m
 
 /** @typedef {import("./world.mjs").User} User */
 
-hq.configureClients({ notifications: { webPush: true, pushOrigins: [pushService.origin] } });
+hq.configureClients({
+  notifications: { webPush: true, pushOrigins: [pushService.origin], ntfy: { url: pushService.origin } },
+});
 
 /** @param {string} url */
 async function openTab(url, acceptLanguage = "en") {
@@ -158,6 +160,7 @@ test("@all mentions everyone, unless a guest writes it", async () => {
   await alice.waitFor("[aria-selected=true]", "Allan");
   await alice.page.keyboard.type("l");
   await alice.waitFor("[aria-selected=true]", "Notifies everyone");
+  await inspect(alice, "mention-all");
   await alice.page.keyboard.type("\nlunch!\n");
   await guest.waitFor(".message.mention", "lunch");
   assert.deepEqual(await guest.texts(".named"), ["@all"]);
@@ -180,6 +183,7 @@ test(
     // The site does not list this other name of the same service.
     await page.evaluate(replacePushManager, pushService.origin.replace("127.0.0.1", "localhost"), pushService.keys);
     await expectState(hana, "hostNotAllowed", "localhost");
+    await hana.waitFor("dialog a[href='/account#ntfy']");
     await page.select("dialog select", "dnd");
     await inspect(hana, "push-refused");
     await hana.submitDialog();

@@ -142,7 +142,8 @@ export class User extends Visitor {
         }
       }
       Object.assign(window, { Notification: Recorder });
-      ServiceWorkerRegistration.prototype.showNotification = async (title, content = {}) => void new Recorder(title, content);
+      ServiceWorkerRegistration.prototype.showNotification = async (title = "", content = {}) =>
+        void new Recorder(title, content);
       const { start } = OscillatorNode.prototype;
       OscillatorNode.prototype.start = function (when = 0) {
         start.call(this, when);

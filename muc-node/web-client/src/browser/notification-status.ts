@@ -1,5 +1,6 @@
 // Subscribes to push where possible, and otherwise finds the cause.
 import { t } from "../text/catalogue";
+import { language } from "./language";
 import { mayNotify, showNotification } from "./notifications";
 import { type NotificationStatus, postToNode, renewSubscription } from "./push";
 import { registerWorker, registration } from "./service-worker";
@@ -19,7 +20,7 @@ export async function setUpNotifications(): Promise<NotificationStatus> {
   if (Notification.permission !== "granted") return { state: Notification.permission };
   renewedAt = Date.now();
   try {
-    return await renewSubscription(registration ?? (await registerWorker()));
+    return await renewSubscription(registration ?? (await registerWorker(language)));
   } catch (error) {
     return { state: "noWorker", detail: (error as Error).message };
   }

@@ -1,12 +1,11 @@
 // The page's side of the service worker.
-import { language } from "./language";
 import { navigate, type Route } from "./route";
 
 /** Present once the worker is active. */
 export let registration: ServiceWorkerRegistration | undefined;
 
 /** Waits until the worker is active. Throws the reason if the browser refuses it. */
-export async function registerWorker() {
+export async function registerWorker(language: string) {
   if (!("serviceWorker" in navigator)) throw new Error("Service workers are disabled.");
   const { serviceWorker } = navigator;
   // Without a connection, `register` can fail although an earlier visit has installed the worker.

@@ -67,6 +67,10 @@ export class Client implements Context {
     );
   }
 
+  get hasUrgent() {
+    return [...this.rooms.values()].some((room) => room.inbox.urgent.length > 0);
+  }
+
   get inboxCount() {
     const counts = [...this.rooms.values()].map((room) => room.addressed);
     return [...counts, ...this.privateChats.all.map((chat) => chat.unread)].reduce((sum, count) => sum + count, 0);

@@ -81,8 +81,10 @@ export class Inbox {
   receive(entry: Entry) {
     const { id, at, kind, target = "" } = entry;
     const amended = this.#items.find(
-      ({ id, entry: known }) =>
-        target && known?.author === entry.author && [id, known.senderId, known.originId, known.target].includes(target),
+      ({ id: itemId, entry: known }) =>
+        target &&
+        known?.author === entry.author &&
+        [itemId, known.senderId, known.originId, known.target].includes(target),
     );
     if (kind === "reaction") {
       if (this.room.isOwn(entry) && entry.emojis?.length) this.dismiss(target);

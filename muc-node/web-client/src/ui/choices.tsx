@@ -33,7 +33,7 @@ export function EveryoneLabel() {
     <>
       <Icon name="people" />
       <span class="grow">
-        @all
+        <b>@all</b>
         <small>{t.allHint}</small>
       </span>
     </>

@@ -91,7 +91,12 @@ export function Sidebar({ route }: { route: Route }) {
         <Icon name="inbox" />
         <span class="grow">{t.inbox}</span>
         {inboxCount > 0 && (
-          <span class="badge mentions" role="img" aria-label={t.unread(String(inboxCount))}>
+          <span
+            class={client.hasUrgent ? "urgent-label" : "badge mentions"}
+            role="img"
+            aria-label={t.unread(String(inboxCount))}
+          >
+            {client.hasUrgent && <Icon name="urgent" />}
             {inboxCount}
           </span>
         )}

@@ -4,6 +4,7 @@ import { sendTestNotification, setUpNotifications } from "../../browser/notifica
 import { mayNotify } from "../../browser/notifications";
 import type { NotificationStatus } from "../../browser/push";
 import { t } from "../../text/catalogue";
+import { describe } from "../../text/format";
 import { useShell } from "../hooks";
 
 export function NotificationSetup() {
@@ -21,7 +22,7 @@ export function NotificationSetup() {
     <div class="notification-setup stack" data-state={state}>
       <p role="status">
         {t.notificationStates.get(state)}
-        {detail && <small>{detail}</small>}
+        {detail && <small>{describe({ message: detail })}</small>}
       </p>
       {(state === "default" || mayNotify()) && (
         <button type="button" onClick={state === "default" ? enable : test}>

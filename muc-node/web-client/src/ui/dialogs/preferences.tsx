@@ -27,30 +27,32 @@ export function Preferences() {
   };
   return (
     <FormDialog title={t.preferences} action={t.save} onSubmit={save}>
-      <Input label={t.status} name="status" defaultValue={client.availability.status} />
-      <Select label={t.availability} options={t.availabilities} value={show} onChange={setChosen} />
-      {show === "dnd" && (
-        <Checkbox
-          label={t.allowUrgent}
-          hint={t.dndHint}
-          name="urgent"
-          defaultChecked={!client.preferences.quietUrgent}
-        />
-      )}
-      <Input label={t.highlightWords} name="words" defaultValue={client.preferences.words.join(", ")} />
-      <label class="check">
-        <input
-          type="checkbox"
-          name="sound"
-          defaultChecked={client.preferences.sound}
-          onChange={(event) => event.currentTarget.checked && chime()}
-        />
-        {t.playSound}
-      </label>
-      <NotificationSetup />
-      <button type="button" onClick={() => showDialog(<Help />)}>
-        {t.help}
-      </button>
+      <div class="fields stack">
+        <Input label={t.status} name="status" defaultValue={client.availability.status} />
+        <Select label={t.availability} options={t.availabilities} value={show} onChange={setChosen} />
+        {show === "dnd" && (
+          <Checkbox
+            label={t.allowUrgent}
+            hint={t.dndHint}
+            name="urgent"
+            defaultChecked={!client.preferences.quietUrgent}
+          />
+        )}
+        <Input label={t.highlightWords} name="words" defaultValue={client.preferences.words.join(", ")} />
+        <label class="check">
+          <input
+            type="checkbox"
+            name="sound"
+            defaultChecked={client.preferences.sound}
+            onChange={(event) => event.currentTarget.checked && chime()}
+          />
+          {t.playSound}
+        </label>
+        <NotificationSetup />
+        <button type="button" onClick={() => showDialog(<Help />)}>
+          {t.help}
+        </button>
+      </div>
     </FormDialog>
   );
 }
