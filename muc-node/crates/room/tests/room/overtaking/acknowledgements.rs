@@ -78,7 +78,7 @@ fn acknowledgement_passes_a_backlog_on_the_second_link_alone() {
     for n in 0..10 {
         fleet.write(&format!("old{n}"), "");
     }
-    fleet.wait(15);
+    fleet.wait(4);
     fleet.react(&id, "✅");
     assert_eq!(fleet.count_received(HUB, "<reaction>"), 1);
     assert_eq!(fleet.emojis(B), "✅");
