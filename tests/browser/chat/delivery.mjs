@@ -57,7 +57,7 @@ test("the sender sees who has acknowledged an urgent message, also far behind th
   const [alice, bob, carl, dora] = await Promise.all([device("alice"), device("bob", ship), bot("carl"), bot("dora")]);
   const room = hq.room("operations");
   await Promise.all([alice.join(room), bob.join(ship.room("operations")), carl.join(room, "Carl"), dora.join(room, "Dora")]);
-  await bob.say("On the winch");
+  await bob.write("On the winch");
   await alice.waitForMessage("On the winch");
   await alice.page.click("[aria-label='Mark as urgent']");
   await alice.page.keyboard.type("@bob @Carl @Dora the brake has failed\n");

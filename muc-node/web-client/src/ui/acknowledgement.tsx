@@ -15,6 +15,7 @@ import { useShell } from "./hooks";
 import { Icon } from "./icon";
 import { PersonName } from "./person-name";
 
+export const ACKNOWLEDGEMENT = "✅";
 const MAX_NAMES_IN_SUMMARY = 3;
 const MAX_NAMES_PER_GROUP = 10;
 const RETRY_INTERVAL_MS = 3000;
@@ -37,7 +38,7 @@ export function AcknowledgeButton({ room, message, tabIndex }: Props<Entry>) {
   const acknowledge = (event: Event) => {
     // The button is about to disappear.
     (event.currentTarget as HTMLElement).closest("article")?.focus();
-    room.send({ text: "", reaction: { id, emojis: ["✅"] } });
+    room.send({ text: "", reaction: { id, emojis: [ACKNOWLEDGEMENT] } });
   };
   return (
     <button class="acknowledge primary danger" tabIndex={tabIndex} onClick={acknowledge}>
@@ -52,7 +53,9 @@ function peopleOf(room: Room, message: Message) {
     time: formatTimeOn(reaction.writtenAt ?? reaction.at, message.at),
   }));
   const mentions = room.history.lacksReactions(message) ? [] : awaitedMentions(message, !!room.info?.showsAddresses);
-  const awaited = mentions.map(({ jid, id, name, label }) => {
+  // The button already shows that the user's own acknowledgement is outstanding.
+  const others = mentions.filter(({ jid, id }) => jid !== room.context.account.jid && id !== room.ownId);
+  const awaited = others.map(({ jid, id, name, label }) => {
     const nick = label || name.slice(1) || room.history.entries.findLast(({ author }) => id && author === id)?.nick;
     return room.authorOf({ jid, nick: nick || jid || t.mentionedPerson });
   });

@@ -6,7 +6,7 @@ import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { formatMoment, formatTime, formatTimeOn, summaryOf } from "../text/format";
-import { Acknowledgements } from "./acknowledgement";
+import { ACKNOWLEDGEMENT, Acknowledgements } from "./acknowledgement";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { DeliveryDialog, DeliveryMark } from "./delivery";
@@ -21,6 +21,9 @@ import { StyledText } from "./styled";
 import { UrgentLabel } from "./urgent";
 
 const QUICK_REACTIONS = ["👍", "✅", "🎉"];
+
+/** A correction that stands in for its original lacks that message's id and reactions. */
+const isAcknowledgeable = ({ urgent, stored, kind }: Message) => urgent && stored && kind === "text";
 
 export function MessageText({ message, tabIndex }: { message: Message; tabIndex?: number }) {
   const { removal, text, nick, mentioned, unstyled } = message;
@@ -42,7 +45,9 @@ function AddReaction({ room, message, tabIndex }: { room: Room; message: Message
 function Reactions({ room, message, tabIndex }: { room: Room; message: Message; tabIndex: number }) {
   const reactions = [...message.reactions.values()];
   const emojis = [...new Set(reactions.flatMap((reaction) => reaction.emojis ?? []))];
-  if (emojis.length === 0) return null;
+  const repeatsAcknowledgements =
+    isAcknowledgeable(message) && emojis.join() === ACKNOWLEDGEMENT && !message.reactions.has(message.author);
+  if (emojis.length === 0 || repeatsAcknowledgements) return null;
   return (
     <div class="reactions">
       {emojis.map((emoji) => {
@@ -139,8 +144,6 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
   // The arrow keys select a message, and Tab then reaches its controls.
   const tabIndex = focused ? 0 : -1;
   const emphasis = message.urgent ? "urgent" : room.weigh(message) === "mention" && "mention";
-  // A correction that stands in for its original lacks that message's id and reactions.
-  const isAcknowledgeable = message.urgent && message.stored && message.kind === "text";
   const classes = ["message", grouped && "grouped", late && "late", linked && "linked", emphasis];
   return (
     <article
@@ -187,7 +190,7 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
         <FileCard key={file.id} room={room} file={file} tabIndex={tabIndex} />
       ))}
       {room.isOwn(message) && <DeliveryMark room={room} message={message} tabIndex={tabIndex} />}
-      {isAcknowledgeable && <Acknowledgements room={room} message={message} tabIndex={tabIndex} />}
+      {isAcknowledgeable(message) && <Acknowledgements room={room} message={message} tabIndex={tabIndex} />}
       <Reactions room={room} message={message} tabIndex={tabIndex} />
       {(hovered || focused) && !message.removal && <Actions room={room} message={message} onIntent={onIntent} />}
     </article>
