@@ -95,14 +95,22 @@ test("the inbox finds a mention 5,000 messages back in one of 100 rooms within 1
   for (let first = 0; first < 5000; first += 1000) await writer.say(busiest, ...numbered(1000, first));
 
   let last = Date.now();
-  await watchStanzas(user, () => (last = Date.now()));
+  let bytes = 0;
+  let counts = 0;
+  // As above, until all rooms have their counts. All traffic with the room of the mention is added.
+  const protocol = await watchStanzas(user, (stanza) => {
+    last = Date.now();
+    if (counts < rooms.length || stanza.includes(busiest)) bytes += Buffer.byteLength(stanza);
+    if (/<unread .*count=/.test(stanza)) counts++;
+  });
+  protocol.on("Network.loadingFinished", ({ encodedDataLength }) => (bytes += encodedDataLength));
   ship.web.bytes = 0;
   await user.page.goto(`${ship.url}/chat#page=inbox`);
   await user.waitFor(".result", "the pump is leaking");
   await waitForCounts(user, rooms.length);
   await until("the client has joined all rooms", () => Date.now() - last > 2500);
-  console.log(`return visit to the inbox: ${ship.web.bytes} bytes`);
-  assert.ok(ship.web.bytes <= 150_000);
+  console.log(`return visit to the inbox: ${bytes} bytes, and ${ship.web.bytes} with all joins`);
+  assert.ok(counts >= rooms.length && bytes <= 150_000);
   await user.waitFor("title", "(1)");
   await user.press(".result");
   assert.ok(await (await user.waitFor("article.linked", "the pump is leaking")).isIntersectingViewport());

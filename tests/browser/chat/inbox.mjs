@@ -69,7 +69,7 @@ test("the inbox lists what concerns the user, follows edits and deletions, and w
 
   await priya.act("release ready", "Reply");
   await priya.write("Almost. The migration still needs a review, and I would like to run it on a copy of the data first.");
-  await priya.write("@maya wrong room");
+  await priya.write("@Maya Lindqvist wrong room");
   await maya.waitFor(".result", "wrong room");
   await priya.write("@all we meet at nine");
   await priya.act("we meet", "Edit");

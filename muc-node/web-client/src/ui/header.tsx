@@ -14,15 +14,25 @@ export function Header({
   subtitle?: ComponentChildren;
   children?: ComponentChildren;
 }) {
-  const { sortedRooms, invitations, privateChats } = useShell().client;
+  const { sortedRooms, invitations, privateChats, hasUrgent } = useShell().client;
   const hasNews =
     invitations.all.length > 0 ||
     sortedRooms.some((room) => room.unread.count + room.addressed > 0) ||
     privateChats.all.some((chat) => chat.unread > 0);
   return (
     <header class="header">
-      <a class="icon back" data-news={hasNews} href={href({ page: "rooms" })} aria-label={t.showRooms}>
+      <a
+        class="icon back"
+        data-news={hasNews && !hasUrgent}
+        href={href({ page: "rooms" })}
+        aria-label={hasUrgent ? `${t.showRooms} · ${t.urgent}` : t.showRooms}
+      >
         <Icon name="back" />
+        {hasUrgent && (
+          <span class="urgent-label">
+            <Icon name="urgent" />
+          </span>
+        )}
       </a>
       <div class="grow">
         <h1>{title}</h1>

@@ -64,7 +64,7 @@ function Row({ link, entry, at = entry?.at, place, count = 0, urgent, onDone }: 
         </p>
         <Problem error={error} />
       </a>
-      {client.connected && <IconButton icon="check" label={t.markRead} onClick={done} />}
+      {client.connected && <IconButton icon="close" label={t.markRead} onClick={done} />}
     </div>
   );
 }

@@ -57,7 +57,8 @@ export class Scroller {
     if (unread.count > 0) this.readUpTo = unread.position;
     const start = linked ?? (unread.count > 0 ? unread.position : "");
     if (occupancy.archived) {
-      if (start) await history.loadAround(start).then(() => (linked && history.isFull ? undefined : history.loadNewer()));
+      if (start)
+        await history.loadAround(start).then(() => (linked && history.isFull ? undefined : history.loadNewer()));
       else if (!history.atEnd) await history.loadLatest();
     }
     if (linked && !history.has(linked)) {
@@ -127,8 +128,12 @@ export class Scroller {
     if (history.atEnd && distanceToBottom(box) < BOTTOM_DISTANCE_PX) history.following = true;
     const isReading = hasAttention() && !unread.held;
     if (isReading && this.#isAttended) this.#markSeen(box);
-    if (history.atEnd && history.following && isReading) unread.markRead(history.entries);
-    else if (unread.count > 0) this.readUpTo = unread.position;
+    if (history.atEnd && history.following && isReading) {
+      unread.markRead(history.entries);
+    } else if (unread.count > 0 && this.readUpTo !== unread.position) {
+      this.readUpTo = unread.position;
+      this.room.context.changed();
+    }
 
     if (history.loading || this.#paused || !occupancy.archived) return;
     if (!history.atEnd && distanceToBottom(box) < LOAD_DISTANCE_PX) {

@@ -15,6 +15,7 @@ import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { Report } from "./report";
 import { RoomLabel } from "./room-label";
+import { UrgentLabel } from "./urgent";
 
 function RoomLink({ room, current }: { room: Room; current: boolean }) {
   const count = room.unread.count + room.addressed;
@@ -90,13 +91,9 @@ export function Sidebar({ route }: { route: Route }) {
       >
         <Icon name="inbox" />
         <span class="grow">{t.inbox}</span>
+        {client.hasUrgent && <UrgentLabel />}
         {inboxCount > 0 && (
-          <span
-            class={client.hasUrgent ? "urgent-label" : "badge mentions"}
-            role="img"
-            aria-label={t.unread(String(inboxCount))}
-          >
-            {client.hasUrgent && <Icon name="urgent" />}
+          <span class="badge mentions" role="img" aria-label={t.unread(String(inboxCount))}>
             {inboxCount}
           </span>
         )}

@@ -120,7 +120,7 @@ export function Transcript({
                 room={room}
                 message={message}
                 original={byId.get(message.reply?.id ?? "")}
-                grouped={grouped && message.id !== unreadId}
+                grouped={grouped && message.id !== unreadId && byId.get(linked ?? "") !== message}
                 late={late}
                 linked={byId.get(linked ?? "") === message}
                 onIntent={onIntent}

@@ -193,6 +193,8 @@ impl UnreadCount {
         // Recovered messages are not new.
         self.before = order.last_in_place(Seq(self.before.0.saturating_sub(1))).next();
         let after = self.cached.map_or(self.read, |cached| cached.min(self.read));
+        // An empty page covers nothing below its lower bound.
+        self.before = self.before.max(after.next());
         let max = PAGE_ROWS.min((MAX_SCANNED_ROWS * self.limit_factor).saturating_sub(self.scanned_rows));
         if self.has_reached(after)
             || max == 0

@@ -99,6 +99,8 @@ fn known_message_stays_behind_the_read_position_until_it_is_removed_or_expires()
     let first_position = room.log().last().unwrap().seq;
     let second = write(&mut room, ALICE, "@Bob 2", "");
     let after = format!("after='{}'", write(&mut room, ALICE, "@Bob 3", ""));
+    // The scan then ends with a page that has no messages.
+    room.join("carol@hq.lit/r", "Carol");
     let known = [first.as_str(), second.as_str()];
     for attributes in [after.clone(), format!("{after} cached='{second}'")] {
         assert_eq!(inbox(&mut room, &attributes, &known), known.map(|id| format!("item {id} read")));
