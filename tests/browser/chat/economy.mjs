@@ -79,7 +79,7 @@ test("a return visit takes at most 1.5 KB for each room until all marks are righ
   assert.ok(counts >= rooms.length && bytes <= rooms.length * 1500);
 });
 
-test("the inbox finds a mention 5,000 messages back in one of 100 rooms within 150 KB", async () => {
+test("the inbox finds a mention 5,000 messages back in 100 rooms, within 150 KB without the joins", async () => {
   const rooms = numbered(100).map((number) => ship.room(`busy-${number}`));
   const writer = await bot("bob", ship);
   const reader = await bot("vera", ship);

@@ -102,7 +102,8 @@ test("the inbox lists what concerns the user, follows edits and deletions, and w
   await maya.page.goto(`${hq.url}/chat#page=rooms`);
   await inspect(maya, "inbox-list");
   await maya.open(alerts);
-  await maya.waitForMessage("Sensor 59");
+  // The cached messages appear first, and the newest page replaces them.
+  await maya.waitForNo(".lists [aria-current=page] .count");
   await maya.page.$eval(".transcript", (box) => box.scrollBy(0, -100));
   await maya.waitFor(".next-mention + .jump");
   await inspect(maya, "inbox-room");
