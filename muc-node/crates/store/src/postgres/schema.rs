@@ -292,8 +292,10 @@ const PEER_GAPS: &str = "ALTER TABLE peering
 const PEER_STATUS: &str = "CREATE TABLE IF NOT EXISTS peer_status \
     (domain text PRIMARY KEY, last_contact int8 NOT NULL, reported_at int8 NOT NULL, report text NOT NULL)";
 
-// With `log_message`, archive queries and unread counts skip the joins and leaves between messages.
+// With `log_message`, archive queries and unread counts skip the joins and leaves between messages. Building it
+// takes long, so the step locks `room_record` first: a later deadlock would discard that work.
 const PEOPLE: &str = "
+CREATE INDEX IF NOT EXISTS room_record_bookmark ON room_record (room) WHERE key = 'bookmark';
 CREATE INDEX IF NOT EXISTS log_message ON log (room, seq) WHERE kind <= 2;
 CREATE TABLE IF NOT EXISTS account_link (
     id int8 PRIMARY KEY,
@@ -306,7 +308,6 @@ CREATE TABLE IF NOT EXISTS account_link (
     ended boolean NOT NULL
 );
 CREATE INDEX IF NOT EXISTS account_link_account ON account_link (account);
-CREATE INDEX IF NOT EXISTS room_record_bookmark ON room_record (room) WHERE key = 'bookmark';
 CREATE TABLE IF NOT EXISTS site_list (
     peer text NOT NULL, site text NOT NULL, checksum int8 NOT NULL, body text NOT NULL, PRIMARY KEY (peer, site)
 );
@@ -503,9 +504,22 @@ async fn read_meta(wire: &mut Wire, sql: &'static str) -> Result<Option<Meta>, P
 
 /// Applies the pending steps, unless another node has just done so, and then checks the store again.
 pub async fn migrate(wire: &mut Wire, name: &str) -> Result<SchemaState, PgError> {
-    begin(wire).await?;
-    let result = apply_steps(wire, name).await;
-    end(wire, result).await?.finish();
+    const DEADLOCK_DETECTED: &str = "40P01";
+    const MAX_ATTEMPTS: u32 = 5;
+    for attempt in 1..=MAX_ATTEMPTS {
+        begin(wire).await?;
+        let result = apply_steps(wire, name).await;
+        match end(wire, result).await {
+            // The steps lock whole tables, and the running nodes use those in various orders.
+            Err(PgError::Refused(why)) if why.contains(DEADLOCK_DETECTED) && attempt < MAX_ATTEMPTS => {
+                tracing::info!(store = name, "repeating the migration after a deadlock with a running node");
+            }
+            result => {
+                result?.finish();
+                break;
+            }
+        }
+    }
     prepare(wire, name).await
 }
 

@@ -179,6 +179,33 @@ fn forget_deletes_forwarded_stanza_numbers_in_portions() {
 }
 
 #[test]
+fn migration_is_repeated_after_a_deadlock_with_a_running_node() {
+    // Takes two of the migration's locks in the opposite order. The long timeout makes the server abort the migration.
+    const WRITE: &str = "DO $$ BEGIN
+        SET LOCAL deadlock_timeout = '1min';
+        LOCK log IN ROW EXCLUSIVE MODE;
+        FOR attempt IN 1..3000 LOOP
+            EXIT WHEN EXISTS (SELECT FROM pg_locks WHERE relation = 'log'::regclass AND NOT granted);
+            PERFORM pg_sleep(0.01);
+        END LOOP;
+        LOCK search_block IN ROW EXCLUSIVE MODE;
+    END $$";
+    const LOCKS: &str = "SELECT count(*) FROM pg_locks WHERE relation = 'log'::regclass AND mode = 'RowExclusiveLock'";
+    let (dsn, name) = database();
+    drop(open(&dsn).unwrap());
+    let current = sql(&name, "SELECT schema FROM meta");
+    sql(&name, "UPDATE meta SET schema = 28");
+    thread::scope(|scope| {
+        let node = scope.spawn(|| sql(&name, WRITE));
+        while sql(&name, LOCKS) == "0" {
+            assert!(!node.is_finished());
+        }
+        open(&dsn).unwrap();
+    });
+    assert_eq!(sql(&name, "SELECT schema FROM meta"), current);
+}
+
+#[test]
 fn migration_keys_forwarded_stanza_numbers_by_room_while_nodes_run() {
     let (dsn, name) = database();
     let mut old = open(&dsn).unwrap();
