@@ -127,6 +127,9 @@ impl Federation<'_> {
         if author.jid.as_ref().is_some_and(|user| retract::corrects_removed_message(self.room, user, &content)) {
             return self.status().record_refusal(peer, stanza);
         }
+        if !author.is_reflected && self.is_already_moderated(&received) {
+            return self.status().record_refusal(peer, stanza);
+        }
         let full_archive = syncing && self.topology().requests_full_archive(peer);
         let (origin, id) = self.id_to_keep(&received, &author);
         let decided =
@@ -173,6 +176,16 @@ impl Federation<'_> {
             return retract::apply_retraction(self.room, &logged, &content);
         }
         message::publish(self.room, &logged, &content);
+    }
+
+    /// Whether a recent moderation notice names the message. With a standby there are two routes between sites, so a
+    /// notice can arrive before its target.
+    fn is_already_moderated(&self, received: &Received<'_>) -> bool {
+        let Some((_, id)) = &received.stanza_id else { return false };
+        received.kind == LogKind::Message
+            && received.moderation.is_none()
+            && self.policy().is_in_standby_fleet()
+            && retract::is_moderated_by_peer(self.room, id)
     }
 
     fn is_old_history(&self, received: &Received<'_>, logged: &DecodedRow) -> bool {
