@@ -266,6 +266,8 @@ fn swarm_seeds_with_people_pass() {
         (1_798_810_240, "a ship's newer state reaches the recovering hub before the standby's"),
         (1_798_810_400, "a site recovers its messages from a peer that has them under an alias of a later nick"),
         (1_798_810_415, "the hub returns after the standby has asked the ships for a file"),
+        (1_798_900_257, "one group commit removes a site's last member and invites that user again"),
+        (1_798_900_429, "a ship's moderation reaches the hub before the message in the standby's backlog"),
     ] {
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
         assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");

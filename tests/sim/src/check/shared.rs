@@ -46,7 +46,12 @@ impl Checker<'_> {
 
     /// Whether the source wants `site` to have the room at the time `at`.
     fn is_shared_with(self, site: usize, at: Micros) -> bool {
-        let is_member = |member| self.room.access_at(member, at).is_some_and(|it| it.access == Access::Granted);
+        self.is_shared_after(site, &self.room.access[..self.room.access.partition_point(|change| change.at <= at)])
+    }
+
+    fn is_shared_after(self, site: usize, changes: &[AccessChange]) -> bool {
+        let is_member =
+            |member| changes.iter().rfind(|it| it.member == member).is_some_and(|it| it.access == Access::Granted);
         site == self.room.plan.source
             || self.room.plan.standby_hub == Some(site)
             || matches!(self.room.plan.kind, RoomKind::Standby { .. } | RoomKind::Open | RoomKind::Conversation)
@@ -55,11 +60,14 @@ impl Checker<'_> {
 
     /// The periods from a change of the kind `cause` that left `site` without a member, until it has one again.
     fn vacancies(self, site: usize, cause: Access) -> impl Iterator<Item = Range<Micros>> {
-        let changes = move || self.room.access.iter().filter(move |change| self.is_behind(change.member, site));
-        let starts = changes().filter(move |change| change.access == cause && !self.is_shared_with(site, change.at));
-        starts.map(move |start| {
-            let end = changes().find(|change| change.at > start.at && change.access == Access::Granted);
-            start.at..end.map_or(Micros::MAX, |end| end.at)
+        // The changes of one group commit have the same time, so only their positions order them.
+        self.room.access.iter().enumerate().filter_map(move |(index, start)| {
+            let (applied, later) = self.room.access.split_at(index + 1);
+            if start.access != cause || !self.is_behind(start.member, site) || self.is_shared_after(site, applied) {
+                return None;
+            }
+            let end = later.iter().find(|it| it.access == Access::Granted && self.is_behind(it.member, site));
+            Some(start.at..end.map_or(Micros::MAX, |end| end.at))
         })
     }
 

@@ -11,6 +11,7 @@ use jid::{BareJid, Jid};
 use warren_model::{LoadLimits, RoomId, RoomRows, Seq};
 use warren_room::conversation::creation_request;
 use warren_room::stored_config;
+use warren_store::TxId;
 use warren_xmpp::{Stanza, ns};
 
 use super::owners::OwnerState;
@@ -40,6 +41,8 @@ pub(super) struct SharedState {
     listed: BTreeSet<usize>,
     /// The members whose own site still listed them when the source last removed them.
     listed_at_removal: BTreeSet<usize>,
+    /// For each transaction of the source, the members that it lists or removes, in order.
+    submitted: BTreeMap<TxId, Vec<(usize, bool)>>,
     /// For each site that has the room, how far its log has been read.
     cursors: BTreeMap<usize, (RoomId, Seq)>,
     /// The members who have left, each with the time of their return.
@@ -55,6 +58,7 @@ impl SharedState {
             accounts: (0..room.members.len()).map(|member| room.account(member)).collect(),
             listed: BTreeSet::new(),
             listed_at_removal: BTreeSet::new(),
+            submitted: BTreeMap::new(),
             cursors: BTreeMap::new(),
             absent_until: BTreeMap::new(),
         }

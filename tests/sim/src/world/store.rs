@@ -50,6 +50,11 @@ impl World {
                     let Ok(tx) = state.store.submit(lane, process.last_batch, work.to_vec()) else {
                         return self.history.errors.push("two concurrent commits on one lane".to_owned());
                     };
+                    for (shared, record) in self.shared.iter_mut().zip(&self.history.shared) {
+                        if at.site == record.plan.source {
+                            shared.observe_submission(&record.plan, tx, work);
+                        }
+                    }
                     (process.tx, process.awaiting_store) = (Some(tx), true);
                     if !self.reach_step(at, Step::Submit) {
                         return;
@@ -102,6 +107,9 @@ impl World {
                     Some(CommitFault::AbortWithoutResponse) => state.store.abort_without_response(tx).map(Err),
                 };
                 let Some(response) = response else { return };
+                if response.is_ok() {
+                    self.observe_decisions(at.site, tx);
+                }
                 self.observe_commit(at.site);
                 if let Some(fault) = fault {
                     self.trace.line(self.now, || format!("{at}: commit {} {fault:?}", tx.0));

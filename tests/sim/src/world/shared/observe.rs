@@ -1,19 +1,59 @@
 //! Records what each commit does to the shared rooms: their messages, their members and their deletion.
 
-use warren_model::{Affiliation, RoomId, RoomRows, Seq};
+use warren_model::{Affiliation, RoomId, RoomRows, Row, Seq};
 use warren_room::payload::Payload;
-use warren_store::Model;
+use warren_store::{Model, TxId, Work};
 use warren_xmpp::ns;
 use warren_xmpp::stanza::Content;
 
+use super::SharedState;
 use crate::history::shared::{Access, AccessChange, Deletion, SharedLog, parse_shared_token};
 use crate::names::Micros;
 use crate::stanza::parse_notice;
-use crate::swarm::RoomKind;
+use crate::swarm::{RoomKind, RoomPlan};
 use crate::world::World;
 use crate::world::finish::rows_after;
 
+impl SharedState {
+    /// Notes the changes of membership in a transaction of the source.
+    pub(in crate::world) fn observe_submission(&mut self, plan: &RoomPlan, tx: TxId, work: &[Work]) {
+        let Some(&(id, _)) = self.cursors.get(&plan.source) else { return };
+        let rows = work.iter().flat_map(|work| match work {
+            Work::Room(write) if write.room == id && plan.kind != RoomKind::Open => write.rows.as_slice(),
+            _ => &[],
+        });
+        for row in rows {
+            let (account, is_listed) = match row {
+                Row::Affiliation(row) => (&row.jid, row.value >= Affiliation::Member),
+                Row::AffiliationGone(account) => (account, false),
+                _ => continue,
+            };
+            if let Some(member) = (1..self.accounts.len()).find(|member| self.accounts[*member] == *account) {
+                self.submitted.entry(tx).or_default().push((member, is_listed));
+            }
+        }
+    }
+}
+
 impl World {
+    /// Records the changes of access in a committed transaction, in order. The stored state does not show a removal that
+    /// the same group commit reverses, but the other sites receive it.
+    pub(in crate::world) fn observe_decisions(&mut self, site: usize, tx: TxId) {
+        for room in 0..self.shared.len() {
+            if site != self.history.shared[room].plan.source {
+                continue;
+            }
+            let Some(changes) = self.shared[room].submitted.remove(&tx) else { continue };
+            let mut listed = self.shared[room].listed.clone();
+            for (member, is_listed) in changes {
+                let has_changed = if is_listed { listed.insert(member) } else { listed.remove(&member) };
+                if has_changed {
+                    self.record_access(room, member, if is_listed { Access::Granted } else { Access::Ended });
+                }
+            }
+        }
+    }
+
     /// Must be called after each commit of `site`.
     pub(in crate::world) fn observe_commit(&mut self, site: usize) {
         for room in 0..self.shared.len() {
