@@ -81,6 +81,23 @@ async fn restarted_node_sends_the_notification() {
     fixture.expect_notification("r0").await;
 }
 
+/// A push service refuses a notification that is not signed with the subscription's key.
+#[tokio::test]
+async fn backup_restores_the_subscription_and_the_signing_key() {
+    let mut fixture = Fixture::start(Site::new("hq.example").await).await;
+    let signing_key = async |fixture: &Fixture, room: &str| {
+        fixture.post(room).await;
+        let received = fixture.service.next().await;
+        assert_eq!(received.payload["room"], fixture.site.room(room));
+        received.headers["authorization"].split_once("k=").unwrap().1.to_owned()
+    };
+    fixture.route.heal();
+    fixture.site.back_up().await;
+    let original = signing_key(&fixture, "r0").await;
+    fixture.site.lose_store().await;
+    assert_eq!(signing_key(&fixture, "r1").await, original);
+}
+
 mod system {
     use tokio::task::spawn_blocking;
     use warren_test_postgres::Server;

@@ -115,7 +115,9 @@ fn client_listeners_are_exposed_after_their_secrets_appear() {
             "domain": chat["spec"]["homeDomains"][0], "publicUrl": "https://chat.lit", "accountsSecretRef": key("accounts"),
             "tls": {"secretName": "client-tls"}, "networking": {"serviceType": "NodePort"},
             "oidc": {"issuer": "https://login.lit", "clientId": "c", "tokenKeySecretRef": key("token-key")},
+            "notifications": {"ntfy": {"url": "https://ntfy.lit", "tokenSecretRef": key("ntfy")}},
         });
+        world.apply(&secret("ntfy", "tk_secret")).await?;
         world.apply(&chat).await?;
         let pem = json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "client-tls"},
             "stringData": {"tls.crt": "c", "tls.key": "k"}});
