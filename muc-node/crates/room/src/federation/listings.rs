@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use jid::{BareJid, Jid, ResourceRef};
 use serde::{Deserialize, Serialize};
+use warren_model::people::{Lookup, People};
 use warren_model::{Affiliation, LogKind, RecordRow, Role, Row, Seq};
 
 use super::policy::Policy;
@@ -23,6 +24,8 @@ const MAX_LISTINGS: usize = 20_000;
 /// The limit on the total length of a listing's address, nick and peer.
 const MAX_LISTING_BYTES: usize = 512;
 const MAX_RECENT_ENDS: usize = 256;
+/// How long after a new account's presence a list of people that predates the account may still be in transit.
+const MAX_LIST_DELAY_SECS: u64 = 3600;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Listing {
@@ -31,9 +34,29 @@ pub(crate) struct Listing {
     pub peer: Option<BareJid>,
     /// A peer with summarised presence may have this listing.
     is_introduced: bool,
+    /// Earlier versions of the list of people of the user's site may predate the account. That list is sent and stored
+    /// independently of the room.
+    #[serde(default)]
+    list_version: u32,
 }
 
 impl Listing {
+    /// Whether the account was deleted or disabled after this listing started.
+    pub(crate) fn is_account_gone(&self, user: &BareJid, people: &People) -> bool {
+        people.list_of(user.domain().as_str()).is_some_and(|list| list.header.version >= self.list_version)
+            && people.person(user) == Lookup::Missing
+    }
+
+    /// Lowers `list_version` if an earlier list has the account. Returns whether it has changed.
+    fn confirm_account(&mut self, user: &BareJid, people: &People) -> bool {
+        let Some(list) = people.list_of(user.domain().as_str()) else { return false };
+        let is_earlier = list.header.version < self.list_version && matches!(people.person(user), Lookup::Found(_));
+        if is_earlier {
+            self.list_version = list.header.version;
+        }
+        is_earlier
+    }
+
     pub(crate) fn is_from_upstream(&self, info: &RoomInfo) -> bool {
         self.peer.as_ref().is_some_and(|peer| Policy::of(info).is_uplink_candidate(peer))
     }
@@ -84,6 +107,15 @@ impl Listings {
         for (user, listing) in self.users.iter_mut().filter(|(_, listing)| !listing.is_introduced) {
             listing.is_introduced = true;
             listing.save(user, outbox);
+        }
+    }
+
+    /// Must be called when the lists of people may have changed.
+    pub(super) fn confirm_accounts(&mut self, people: &People, outbox: &mut Outbox) {
+        for (user, listing) in &mut self.users {
+            if listing.confirm_account(user, people) {
+                listing.save(user, outbox);
+            }
         }
     }
 
@@ -140,7 +172,7 @@ impl Sender<'_> {
         let listing = match self.room.federation.listings.users.get(&user) {
             Some(known) => Listing { is_introduced, ..known.clone() },
             None if may_start_listing(self.room.view(), &user, None) => {
-                Listing { nick: nick.into(), peer: None, is_introduced }
+                Listing { nick: nick.into(), peer: None, is_introduced, list_version: 0 }
             }
             None => return false,
         };
@@ -174,7 +206,14 @@ impl Federation<'_> {
         let user = client.to_bare();
         if self.room.federation.is_warren(peer) && may_start_listing(self.room.view(), &user, Some(peer)) {
             let nick = Box::from(&*nicks::local_nick_for(self.room.view(), peer, Some(client), remote_nick));
-            let listing = Listing { nick, peer: Some(peer.clone()), is_introduced: false };
+            let people = &self.room.info.site().people;
+            let list_version = match self.room.federation.listings.remote(&user) {
+                Some(known) if !known.is_account_gone(&user, people) => known.list_version,
+                // A version is at least the Unix time of its change.
+                _ => u32::try_from(self.now.wall.0 / 1000 + MAX_LIST_DELAY_SECS).unwrap_or(u32::MAX),
+            };
+            let mut listing = Listing { nick, peer: Some(peer.clone()), is_introduced: false, list_version };
+            listing.confirm_account(&user, people);
             self.room.federation.listings.upsert(user, listing, &mut self.room.outbox);
         }
     }
@@ -190,6 +229,9 @@ impl Federation<'_> {
     /// Ends the listings of users who no longer belong to the room. `changed` are those whose affiliations have changed.
     pub(crate) fn review_listings(&mut self, changed: &[BareJid]) {
         let is_reviewed = std::mem::replace(&mut self.room.federation.listings.is_reviewed, true);
+        if !is_reviewed {
+            self.room.federation.listings.confirm_accounts(&self.room.info.site().people, &mut self.room.outbox);
+        }
         let users = &self.room.federation.listings.users;
         let has_ended = |user: &&BareJid| {
             users.get(*user).is_some_and(|listing| !may_be_listed(self.room.view(), user, listing.peer.as_ref()))
@@ -243,7 +285,8 @@ mod tests {
         let mut outbox = Outbox::new(peer.clone(), Now::default());
         let mut listings = Listings::default();
         let mut add = |n: usize, nick: &str| {
-            let listing = Listing { nick: nick.into(), peer: Some(peer.clone()), is_introduced: false };
+            let listing =
+                Listing { nick: nick.into(), peer: Some(peer.clone()), is_introduced: false, list_version: 0 };
             listings.upsert(BareJid::new(&format!("u{n}@ship.lit")).unwrap(), listing, &mut outbox)
         };
         assert!(!add(0, &"x".repeat(MAX_LISTING_BYTES)));

@@ -206,6 +206,8 @@ impl<'a> Federation<'a> {
         self.sender().report_lifted_service_bans(old);
         if old.bans != self.room.info.site().bans || old.peers != self.room.info.site().peers {
             self.room.federation.listings.invalidate();
+        } else if old.people != self.room.info.site().people {
+            self.room.federation.listings.confirm_accounts(&self.room.info.site().people, &mut self.room.outbox);
         }
     }
 

@@ -1,5 +1,8 @@
 //! The absent people of other sites in a room's list.
 
+use std::sync::Arc;
+
+use warren_model::people::{Coverage, Header, List, People};
 use warren_model::{Affiliation, Anonymity, FlavourHint, PeerConfig, RoomConfig};
 use warren_room::{Input, Site};
 use warren_xmpp::broadcast::PathState;
@@ -104,6 +107,47 @@ fn listing_outlasts_an_outage_and_a_restart_and_its_end_arrives_afterwards() {
         close_tab(sites);
         assert_eq!(shown(sites), [expected; 3]);
     }
+}
+
+/// Gives the ship the shore's list of people, in its version of `seconds` after the start.
+fn set_shore_accounts(sites: &mut Sites, seconds: u32, accounts: &[&str]) {
+    let version = u32::try_from(NOW.wall.0 / 1000).unwrap() + seconds;
+    let header = Header { users: "s2.lit".into(), coverage: Coverage::All, version, ..Header::default() };
+    let list = List { header, names: accounts.iter().map(|name| (*name, "")).collect() };
+    let people = Arc::new(People { sites: [("rooms.s2.lit".into(), list)].into() });
+    sites.set_site(SHIP, Site { people, ..site_with(SHIP, |peer| peer.flavour = FlavourHint::Warren) });
+}
+
+#[test]
+fn list_of_people_hides_an_absent_person_only_if_it_is_newer_than_the_account() {
+    let sites = &mut chain();
+    open_tab(sites);
+    close_tab(sites);
+    set_shore_accounts(sites, 1, &[]);
+    assert_eq!(shown(sites)[SHIP], "(Zoe)", "the presence has overtaken an older list");
+    set_shore_accounts(sites, 2, &["secret"]);
+    sites.rooms[SHIP].restart();
+    set_shore_accounts(sites, 1, &[]);
+    assert_eq!(shown(sites)[SHIP], "(Zoe)", "the restart has lost the latest list");
+    set_shore_accounts(sites, 3, &[]);
+    assert_eq!(shown(sites)[SHIP], "", "the account is disabled");
+    set_shore_accounts(sites, 4, &["secret"]);
+    assert_eq!(shown(sites)[SHIP], "(Zoe)", "the account is enabled again");
+}
+
+#[test]
+fn visit_overrides_a_list_of_people_until_a_much_later_list_lacks_the_account() {
+    let sites = &mut chain();
+    set_shore_accounts(sites, 1, &["secret"]);
+    open_tab(sites);
+    close_tab(sites);
+    set_shore_accounts(sites, 2, &[]);
+    assert_eq!(shown(sites)[SHIP], "");
+    open_tab(sites);
+    close_tab(sites);
+    assert_eq!(shown(sites)[SHIP], "(Zoe)");
+    set_shore_accounts(sites, 7200, &[]);
+    assert_eq!(shown(sites)[SHIP], "");
 }
 
 #[test]

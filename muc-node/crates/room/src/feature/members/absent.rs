@@ -48,11 +48,14 @@ impl Absent {
         }
         self.upstream.remove(user);
         let listing = listings.remote(user);
+        let people = &view.info.site().people;
         if view.occupants.of_account(user).next().is_none()
             && let Some(name) = name_of(view, listings, user)
             && !affiliation::is_domain_entry(user)
-            && (listing.is_some() || belongs_to_room(view, user))
-            && !matches!(view.info.site().people.person(user), Lookup::Missing)
+            && match listing {
+                Some(listing) => !listing.is_account_gone(user, people),
+                None => belongs_to_room(view, user) && people.person(user) != Lookup::Missing,
+            }
         {
             let name = fold_name(name);
             self.sorted.insert((name.clone(), user.clone()));
