@@ -43,6 +43,7 @@ export function Details({ room, onClose }: { room: Room; onClose: () => void }) 
           <small>{room.jid}</small>
           {info?.showsAddresses && <small>{t.showsAddresses}</small>}
           <Select label={t.notifyMe} options={t.notifyLevels} value={room.notify} onChange={setNotify} />
+          {info?.hasPassword && <small>{t.notifyPasswordHint}</small>}
           <Problem error={error} />
           {(room.isAdmin || info?.anyoneInvites) && (
             <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>

@@ -68,6 +68,7 @@ export async function fetchRoomInfo(link: Link, room: string) {
     avatar: value("roominfo_avatarhash"),
     archived: has(ns.MAM),
     membersOnly: has("muc_membersonly"),
+    hasPassword: has("muc_passwordprotected"),
     showsAddresses: !has("muc_semianonymous"),
     anyoneSetsTopic: isTrue(value("roominfo_changesubject")),
     anyoneInvites: isTrue(value("roomconfig_allowinvites")),

@@ -78,6 +78,7 @@ export default {
   notArchived: "Kein Archiv",
   showsAddresses: "Alle in diesem Raum sehen Ihre Adresse.",
   notifyMe: "Benachrichtigungen",
+  notifyPasswordHint: "Benachrichtigungen erfordern einen offenen Tab, weil dieser Raum ein Passwort hat.",
   notifyLevels: {
     all: "Alle Nachrichten",
     mentions: "Erwähnungen",

@@ -76,6 +76,7 @@ const texts = {
   notArchived: "No archive",
   showsAddresses: "Everyone in this room can see your address.",
   notifyMe: "Notify me of",
+  notifyPasswordHint: "Notifications need an open tab, because this room has a password.",
   notifyLevels: { all: "All messages", mentions: "Mentions", none: "Only urgent messages" },
   topic: "Topic",
   changeTopic: "Change the topic",

@@ -78,6 +78,7 @@ export default {
   notArchived: "Sin archivo",
   showsAddresses: "Todos en esta sala pueden ver tu dirección.",
   notifyMe: "Notificarme",
+  notifyPasswordHint: "Las notificaciones requieren una pestaña abierta, porque esta sala tiene contraseña.",
   notifyLevels: {
     all: "Todos los mensajes",
     mentions: "Menciones",

@@ -78,6 +78,7 @@ export default {
   notArchived: "Pas d’archive",
   showsAddresses: "Tout le monde dans ce salon voit votre adresse.",
   notifyMe: "Notifications",
+  notifyPasswordHint: "Les notifications nécessitent un onglet ouvert, car ce salon a un mot de passe.",
   notifyLevels: {
     all: "Tous les messages",
     mentions: "Mentions",
