@@ -136,6 +136,33 @@ fn erasure_covers_the_messages_of_both_routes() {
 }
 
 #[test]
+fn recovery_ends_without_a_file_that_its_source_awaits_and_the_file_arrives_later() {
+    let mut fleet = Fleet::new();
+    fleet.delay = Some("<get ");
+    let file = fleet.post(A);
+    fleet.wait(3);
+    fleet.delay = None;
+    fleet.sever(A, HUB);
+    fleet.sever(A, STANDBY);
+    // The message must be too old for the join history.
+    for _ in 0..60 {
+        fleet.say(HUB);
+    }
+    assert_eq!(file.row(&mut fleet.sites[HUB]).unwrap().state, FileState::Waiting);
+    fleet.replace_store(B, Model::default());
+    let request = RecoveryRequest { id: "1".into(), ..RecoveryRequest::default() };
+    fleet.configure(B, |service, _| service.recovery = Some(request.clone()));
+    fleet.wait(300);
+    let record = fleet.sites[B].nodes().next().unwrap().recovery().unwrap();
+    assert!(record.ended.is_some(), "{record:?}");
+    assert_eq!(record.sources.values().map(|source| source.lost_files).max(), Some(1), "{record:?}");
+
+    fleet.reconnect();
+    fleet.wait(300);
+    file.assert_stored(&mut fleet.sites[B]);
+}
+
+#[test]
 fn moderation_during_a_failover_reaches_every_site_once() {
     let mut fleet = Fleet::new();
     fleet.configure(A, |service, _| service.staff.admins.extend(["root@s2.lit".parse::<jid::BareJid>().unwrap()]));

@@ -119,6 +119,11 @@ impl Download {
         }
     }
 
+    /// Whether the file is between two rounds of a long search. A recovery counts it as missing, but the search continues.
+    pub(super) fn is_overdue(&self) -> bool {
+        self.search.is_long && self.retry_at.is_some()
+    }
+
     fn persist(&self, change: FileChange, outbox: &mut Outbox) {
         outbox.persist(Row::File(self.row.id, change));
     }

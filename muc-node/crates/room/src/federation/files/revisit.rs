@@ -45,9 +45,13 @@ impl Retries {
 impl Transfers {
     /// The number of files that are still lost, or `None` while the room is trying to get some.
     pub(in crate::federation) fn lost_after_retry(&self) -> Option<u64> {
-        let is_running =
-            self.is_scanning(FileState::Unavailable) || self.pending.downloads.values().any(|it| it.is_retry);
-        (!is_running).then_some(self.retries.failures)
+        let retried = || self.pending.downloads.values().filter(|download| download.is_retry);
+        let is_settled = !self.is_scanning(FileState::Unavailable) && retried().all(Download::is_overdue);
+        is_settled.then(|| self.retries.failures + retried().count() as u64)
+    }
+
+    pub(in crate::federation) fn is_overdue(&self, id: FileId) -> bool {
+        self.pending.downloads.get(&id).is_some_and(Download::is_overdue)
     }
 
     fn is_scanning(&self, state: FileState) -> bool {
@@ -70,7 +74,7 @@ impl PeerFeature<'_, Transfers> {
         self.grant_for_recovery(source, self.room.log.head());
         self.state.retries.sources.insert(source.clone());
         for download in self.state.pending.downloads.values_mut().filter(|download| download.is_polling) {
-            download.is_retry |= download.search.is_failing();
+            download.is_retry |= download.search.is_failing() || download.search.is_long;
         }
         self.retry_lost_files();
     }

@@ -18,6 +18,8 @@ use crate::reader::Reader;
 
 /// A replica or a standby hub may learn of a file later than this room, so one round without a trace is not final.
 const MAX_UNKNOWN_ROUNDS: u32 = 5;
+/// A relay can wait for a file indefinitely, so a recovery waits for only this many rounds of the backoff.
+const MAX_RECOVERY_ROUNDS: u32 = 5;
 
 /// The search for a peer that has one file.
 #[derive(Debug, Default)]
@@ -32,6 +34,8 @@ pub(super) struct Search {
     /// The peers, other than relays, whose data has differed from the manifest.
     pub corrupt: BTreeSet<BareJid>,
     unknown_rounds: u32,
+    /// The search has outlasted [`MAX_RECOVERY_ROUNDS`].
+    pub is_long: bool,
 }
 
 impl Search {
@@ -139,6 +143,7 @@ impl PeerFeature<'_, Transfers> {
             download.search.absences.clear();
             download.is_polling = true;
             download.postpone(retry, self.now.mono);
+            download.search.is_long = download.attempts >= MAX_RECOVERY_ROUNDS;
             self.check_file(id);
         }
     }

@@ -388,7 +388,9 @@ impl Federation<'_> {
         let Some(report) = &mut pull.report else { return };
         let Some((after, last)) = report.uncounted else { return };
         let files = files.iter().filter(|file| file.source.as_ref() == Some(source));
-        let files = files.filter_map(|file| Some((file.seq?, file.state)));
+        let transfers = &self.room.peer_features.transfers;
+        let outcome = |file: &FileRow| if transfers.is_overdue(file.id) { FileState::Unavailable } else { file.state };
+        let files = files.filter_map(|file| Some((file.seq?, outcome(file))));
         let files: Vec<_> =
             files.filter(|(seq, _)| *seq > after && self.room.log.order().anchor_of(*seq) != *seq).collect();
         let settled = files.iter().find(|(_, state)| state.is_pending()).map_or(through, |(seq, _)| Seq(seq.0 - 1));
