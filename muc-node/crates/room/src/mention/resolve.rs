@@ -61,9 +61,10 @@ impl<'a> Resolver<'a> {
         let is_accepted = !info.is_non_anonymous()
             || self.takes_part(&user)
             || match self.look_up(&user) {
-                Lookup::Found(_) => self.may_join(&user) && self.is_on_a_site_of_the_room(&user),
+                Lookup::Missing if info.site().is_home_user(&user) => false,
+                // Another site's list may predate the account.
+                Lookup::Found(_) | Lookup::Missing => self.may_join(&user) && self.is_on_a_site_of_the_room(&user),
                 Lookup::Unknown => self.may_join(&user),
-                Lookup::Missing => false,
             };
         Some(Mention { user: is_accepted.then_some(user), by_address: true, ..Mention::default() })
     }

@@ -275,6 +275,16 @@ fn one_mention_marks_at_most_one_of_two_sams() {
 }
 
 #[test]
+fn reference_names_an_account_that_another_sites_list_still_lacks() {
+    for (from, is_accepted) in [(SHORE, true), (SHIP, false)] {
+        let mut sites = fleet(Anonymity::NonAnonymous);
+        let children = format!("<body>@new</body>{}", reference("new@s0.lit", 1, 4));
+        let decision = shown(&sites.act(from, |room| room.send_message(&user(from), &children)));
+        assert_eq!(decision.concat().contains("new@s0.lit"), is_accepted, "{decision:?} on {from}");
+    }
+}
+
+#[test]
 fn nick_means_the_user_who_has_it_on_the_authors_site() {
     for is_older_peer in [false, true] {
         for (text, expected) in [("sam: tea?", [1, 0]), ("@sam (rooms.s1.lit)", [0, 1])] {
