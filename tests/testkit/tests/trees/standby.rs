@@ -4,3 +4,4 @@ mod access;
 mod features;
 mod fleet;
 mod messages;
+mod removals;

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use jid::Jid;
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
-use warren_xmpp::{Condition, Content, El, ErrorType, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, Stanza, ns};
 
 use self::corrections::Corrections;
 use self::versions::{RemovedIds, Versions};
@@ -206,6 +206,11 @@ pub(crate) fn remember_removal(room: &mut Room, logged: &DecodedRow) {
         let ids = Versions::find(&[message], 0).ids;
         room.features.retractions.removed_ids.add(logged, &ids, &room.info, &mut room.outbox);
     }
+}
+
+/// Makes the room refuse corrections of a message that it has not logged, because its moderation arrived first.
+pub(crate) fn remember_refusal(room: &mut Room, author: &Jid, stanza: &Stanza) {
+    room.features.retractions.removed_ids.add_refused(&author.to_bare(), stanza, &room.info, &mut room.outbox);
 }
 
 /// Applies the retraction in a newly logged message, if it has one.

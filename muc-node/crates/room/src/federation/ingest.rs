@@ -128,6 +128,9 @@ impl Federation<'_> {
             return self.status().record_refusal(peer, stanza);
         }
         if !author.is_reflected && self.is_already_moderated(&received) {
+            if let Some(user) = &author.jid {
+                retract::remember_refusal(self.room, user, stanza);
+            }
             return self.status().record_refusal(peer, stanza);
         }
         let full_archive = syncing && self.topology().requests_full_archive(peer);

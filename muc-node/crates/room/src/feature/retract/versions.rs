@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use jid::BareJid;
 use warren_model::{LogKind, RecordRow, Row};
-use warren_xmpp::{Content, ns};
+use warren_xmpp::{Content, Stanza, ns};
 
 use crate::ids::MessageDigest;
 use crate::payload::{Message, Payload};
@@ -25,9 +25,12 @@ struct ClientIds {
 
 impl ClientIds {
     fn of(message: &Message) -> Self {
-        let content = Content::from_canonical(&message.content).unwrap_or_default();
-        let origin = id_in(&content, "origin-id", ns::SID);
-        Self { own: message.id.clone().into_iter().chain(origin).collect(), corrected: corrected_id(&content) }
+        Self::new(message.id.clone(), &Content::from_canonical(&message.content).unwrap_or_default())
+    }
+
+    fn new(id: Option<Box<str>>, content: &Content) -> Self {
+        let origin = id_in(content, "origin-id", ns::SID);
+        Self { own: id.into_iter().chain(origin).collect(), corrected: corrected_id(content) }
     }
 
     fn all(&self) -> impl Iterator<Item = Box<str>> {
@@ -111,6 +114,13 @@ impl RemovedIds {
         let Some((author, _)) = authored(removed) else { return };
         for id in ids {
             self.insert(digest(info, &author, id));
+        }
+        self.save(outbox);
+    }
+
+    pub(super) fn add_refused(&mut self, author: &BareJid, stanza: &Stanza, info: &RoomInfo, outbox: &mut Outbox) {
+        for id in ClientIds::new(stanza.head.id.clone(), &stanza.content).all() {
+            self.insert(digest(info, author, &id));
         }
         self.save(outbox);
     }
