@@ -106,7 +106,7 @@ fn diagnose_source(domain: &str, source: &SourceProgress) -> Option<Finding> {
         (!source.state.is_final(), "the site had not finished when the recovery ended", AWAY_REMEDY),
         (source.untrusted > 0, "messages or members were left out, because the site is not trusted", TRUST_REMEDY),
         (source.failed_rooms > 0, failed.as_str(), FAILED_REMEDY),
-        (source.lost_files > 0, "some files are gone there, or exceed this site's limits", FILES_REMEDY),
+        (source.lost_files > 0, "some files are missing there, or exceed this site's limits", FILES_REMEDY),
     ];
     let (messages, remedies): (Vec<_>, Vec<_>) =
         causes.into_iter().filter_map(|(applies, message, remedy)| applies.then_some((message, remedy))).unzip();
