@@ -284,6 +284,11 @@ mod tests {
     }
 
     #[test]
+    fn key_that_two_stores_of_the_hub_have_accepted_stays_replaced() {
+        super::run(1_799_000_259).unwrap();
+    }
+
+    #[test]
     fn pairings_survive_losses_and_admit_no_intruder() {
         let seeds = std::env::var_os("PAIRING_SEEDS").map_or(30, |seeds| seeds.to_str().unwrap().parse().unwrap());
         for seed in 0..seeds {

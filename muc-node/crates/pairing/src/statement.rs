@@ -9,7 +9,10 @@ use warren_model::{Secret, UnixMs};
 use crate::key::{hash, is_signed, sign};
 
 /// Bounds a statement, because a site can rotate its key at will. Beyond it, only the version orders statements.
-const MAX_HISTORY_ENTRIES: usize = 64;
+const MAX_HISTORY_ENTRIES: usize = 52;
+const MAX_REPLACED_KEYS: usize = 4;
+/// The start of a key's hash that identifies it once it is replaced.
+const KEY_ID_BYTES: usize = 16;
 /// Leaves room for the fields of later releases, within the size of a frame before authentication.
 const MAX_STATEMENT_BYTES: usize = 1024;
 
@@ -36,6 +39,9 @@ pub(crate) struct Statement {
     /// Present if the site is or was the hub's standby.
     #[prost(message, optional, tag = "6")]
     pub appointment: Option<Appointment>,
+    /// The ids of the preceding keys, newest first.
+    #[prost(bytes = "vec", repeated, tag = "7")]
+    replaced: Vec<Vec<u8>>,
 }
 
 /// Makes a site the hub's standby, or with no addresses withdraws that.
@@ -69,6 +75,7 @@ impl Statement {
         if self.is_revoked || self.key == key {
             return false;
         }
+        self.replaced = self.key_ids().take(MAX_REPLACED_KEYS).map(Vec::from).collect();
         self.key = key;
         self.version = self.version.saturating_add(1);
         if self.history.len() < MAX_HISTORY_ENTRIES {
@@ -83,11 +90,42 @@ impl Statement {
 
     /// A total order. A revocation is final, and a statement outranks those that it continues. If a hub has forgotten a
     /// change and accepted another, the earlier one wins: the holder of a replaced key can only come later.
-    pub fn outranks(&self, other: &Self) -> bool {
+    fn outranks(&self, other: &Self) -> bool {
         let rank = |it: &Self| {
             (it.is_revoked, it.history.iter().copied().map(Reverse).collect::<Vec<_>>(), it.version, it.key.clone())
         };
         (rank(self), &self.appointment) > (rank(other), &other.appointment)
+    }
+
+    /// The statement that follows from both. A hub that has forgotten a key accepts it again at another time, so two
+    /// histories conflict only after their last common key.
+    pub fn merge(&self, other: &Self) -> Self {
+        let candidates = [Some(other.clone()), self.rebase(other), other.rebase(self)];
+        candidates.into_iter().flatten().fold(self.clone(), |best, next| if next.outranks(&best) { next } else { best })
+    }
+
+    /// Whether a site keeps this statement instead of `other`. Only the hub can sign a merged one.
+    pub fn supersedes(&self, other: &Self) -> bool {
+        if self.key == other.key { self.outranks(other) } else { self.merge(other).key == self.key }
+    }
+
+    /// This statement, with the history of `base` up to their last common key.
+    fn rebase(&self, base: &Self) -> Option<Self> {
+        if self.history.len().max(base.history.len()) + MAX_REPLACED_KEYS >= MAX_HISTORY_ENTRIES {
+            return None;
+        }
+        let (added, dropped) =
+            self.key_ids().enumerate().find_map(|(at, id)| Some((at, base.key_ids().position(|it| it == id)?)))?;
+        let common = &base.history[..base.history.len().checked_sub(dropped)?];
+        let history = [common, &self.history[self.history.len().checked_sub(added)?..]].concat();
+        let ids = self.key_ids().take(added).chain(base.key_ids().skip(dropped));
+        let replaced = ids.skip(1).take(MAX_REPLACED_KEYS).map(Vec::from).collect();
+        Some(Self { version: history.len() as u64, history, replaced, ..self.clone() })
+    }
+
+    /// The ids of the current key and the replaced ones, newest first.
+    fn key_ids(&self) -> impl Iterator<Item = &[u8]> {
+        self.key.get(..KEY_ID_BYTES).into_iter().chain(self.replaced.iter().map(Vec::as_slice))
     }
 
     pub fn fingerprint(&self) -> u64 {
@@ -124,4 +162,37 @@ impl Signed {
 
 fn signed_message(hub: &str, statement: &[u8]) -> Vec<u8> {
     [format!("warren-statement/1\0{hub}\0").as_bytes(), statement].concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each entry is a key, and the time at which the hub has accepted it.
+    fn statement(history: &[(u8, u64)]) -> Statement {
+        let mut statement = Statement::new(vec![1]);
+        for &(key, time) in history {
+            statement.bind(&HEXLOWER.encode(&[key; 32]), UnixMs(time));
+        }
+        statement
+    }
+
+    #[test]
+    fn histories_conflict_only_after_their_last_common_key() {
+        let check = |winner: &[(u8, u64)], loser: &[(u8, u64)], merged: &[(u8, u64)]| {
+            let [winner, loser, merged] = [winner, loser, merged].map(statement);
+            assert!(winner.supersedes(&loser) && !loser.supersedes(&winner));
+            for (a, b) in [(&winner, &loser), (&loser, &winner), (&merged, &winner), (&merged, &loser)] {
+                assert_eq!(a.merge(b), merged);
+            }
+        };
+        // Key 2 was accepted twice, and is replaced.
+        check(&[(1, 10), (2, 30), (3, 40)], &[(1, 10), (2, 20)], &[(1, 10), (2, 20), (3, 40)]);
+        // Its thief has rotated it too, but later.
+        check(&[(1, 10), (2, 30), (3, 40)], &[(1, 10), (2, 20), (9, 50)], &[(1, 10), (2, 20), (3, 40)]);
+        // The thief of key 1 never had key 2.
+        check(&[(1, 10), (2, 20)], &[(1, 10), (8, 30), (9, 40)], &[(1, 10), (2, 20)]);
+        // A site has returned to an earlier key.
+        check(&[(1, 10), (2, 20), (1, 30)], &[(1, 10), (2, 20)], &[(1, 10), (2, 20), (1, 30)]);
+    }
 }

@@ -110,7 +110,7 @@ fn each_rotation_outranks_the_last_whatever_the_clock_says() {
     for key in 0..200 {
         let before = statement.clone();
         statement.bind(&sha256(&[key]), UnixMs(NOW.0 - u64::from(key)));
-        assert!(statement.outranks(&before) && !before.outranks(&statement));
+        assert!(statement.supersedes(&before) && !before.supersedes(&statement));
     }
     assert!(statement.encoded_len() < 500);
 }

@@ -108,18 +108,17 @@ impl Record {
     }
 
     pub fn adopt(&mut self, statement: &Statement) {
-        if statement.outranks(&self.statement) {
-            if statement.pin() != self.statement.pin() {
-                self.void_statements();
-            }
-            self.statement = statement.clone();
+        let merged = self.statement.merge(statement);
+        if merged.pin() != self.statement.pin() {
+            self.void_statements();
         }
+        self.statement = merged;
     }
 
     pub fn keep(&mut self, signed: &Signed) {
         let statement = signed.content();
         match self.kept.iter().position(|kept| kept.content().id == statement.id) {
-            Some(at) if statement.outranks(&self.kept[at].content()) => self.kept[at] = signed.clone(),
+            Some(at) if statement.supersedes(&self.kept[at].content()) => self.kept[at] = signed.clone(),
             None if self.kept.len() < MAX_KEPT_STATEMENTS => self.kept.push(signed.clone()),
             _ => {}
         }
