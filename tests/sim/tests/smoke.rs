@@ -269,6 +269,7 @@ fn swarm_seeds_with_people_pass() {
         (1_798_900_257, "one group commit removes a site's last member and invites that user again"),
         (1_798_900_429, "a ship's moderation reaches the hub before the message in the standby's backlog"),
         (1_798_900_466, "a ship recovers a message whose file the hub can no longer fetch"),
+        (1_799_000_439, "a replica's rate limit delays the reflection of a message with a file"),
     ] {
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
         assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");

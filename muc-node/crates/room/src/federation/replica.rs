@@ -15,6 +15,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::files::FileId;
 use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq, UnixMs};
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
@@ -26,7 +27,7 @@ use super::wire::{self, Fmuc};
 use super::{Federation, Loss, Sender};
 use crate::feature::{self, message};
 use crate::ids::MessageDigest;
-use crate::io::ReadId;
+use crate::io::{ReadId, Site};
 use crate::render::delay;
 use crate::state::{Delivery, Nick, Occupants, RoomInfo, has_elapsed};
 
@@ -88,6 +89,13 @@ impl ReplicaQueue {
     pub(super) fn forget_timed_out(&mut self, user: &BareJid) -> bool {
         self.timed_out.retain(|message| message.user.to_bare() != *user);
         self.pending.iter().any(|message| message.user.to_bare() == *user)
+    }
+
+    /// Whether a message with this file awaits its reflection.
+    pub(super) fn has_file(&self, site: &Site, id: FileId) -> bool {
+        self.pending.iter().chain(&self.timed_out).any(|message| {
+            message.file_source().files(site, Some(&message.user), &message.stanza.content, message.kind).contains(&id)
+        })
     }
 
     /// The position of the pending message with this stanza-id.

@@ -89,12 +89,16 @@ impl PeerFeature<'_, Transfers> {
     ) {
         let (peer, lane) = key;
         let file = file.filter(|file| self.may_obtain(peer, file));
+        let is_from_primary = self.topology().is_primary(peer);
         let requester = self.state.requesters.get_mut(key);
         let Some(requester) = requester.filter(|requester| requester.read == Some(read)) else { return };
         requester.read = None;
         let Some(Request::Get(get)) = requester.queue.pop_front() else { return };
-        // A site that is recovering may still get the file's message.
-        let missing = if self.room.info.site().recovery.is_some() { Absence::Waiting } else { Absence::Unknown };
+        // A recovery or a reflection may still bring the file's message.
+        let site = self.room.info.site();
+        let is_expected = file.is_none()
+            && (site.recovery.is_some() || is_from_primary && self.room.federation.replica.has_file(site, get.id));
+        let missing = if is_expected { Absence::Waiting } else { Absence::Unknown };
         match file.as_ref().map_or(Some(missing), |file| absence(file, &get)) {
             None => self.send_block(peer, &get, file, data),
             Some(_) if changed.contains(&get.id) => requester.queue.push_front(Request::Get(get)),
