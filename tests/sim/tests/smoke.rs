@@ -157,6 +157,7 @@ fn rare_races_on_trees_pass() {
         (1_799_202_640, "a second response to a join replaces one that reported an outage"),
         (1_799_401_533, "a join times out after a delayed self-presence"),
         (1_799_401_720, "a room is occupied again after its clock was set back"),
+        (1_798_741_261_118, "a disconnected replica replaces a subject from a primary whose clock is ahead"),
     ] {
         let violations = run_plan(Plan::with_tree(seed), None, false).violations;
         assert!(violations.is_empty(), "{race}: {violations:?}");

@@ -14,6 +14,7 @@ use super::{
     transient, urgent,
 };
 use crate::attachment;
+use crate::federation::advanced_subject_time;
 use crate::ids::MessageDigest;
 use crate::mention::{self, Source};
 use crate::payload::{Message, Payload};
@@ -109,11 +110,12 @@ pub(crate) fn log_local_message(
     if let Some(mentions) = &mut mentions {
         mention_all::apply_policy(room, user, content, mentions);
     }
+    let sent_at = advanced_subject_time(room.view(), kind, known.sent_at).or(known.sent_at);
     let logged = room.append(Entry {
         jid: Some(user),
         nick,
         id: known.stanza_id,
-        sent_at: known.sent_at,
+        sent_at,
         digest: known.digest,
         ..Entry::new(
             kind,

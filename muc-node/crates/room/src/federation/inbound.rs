@@ -15,7 +15,7 @@ use super::{Federation, Loss, admission, nicks};
 use crate::feature::acknowledgement::needs_no_voice;
 use crate::feature::{Moderation, is_transient_message, message, sanitize_message, subject_only, transient};
 use crate::payload::Payload;
-use crate::state::{DecodedRow, Nick};
+use crate::state::{DecodedRow, Nick, RoomView};
 
 /// How far a peer's clock may be ahead of the local one.
 const MAX_CLOCK_SKEW: Duration = Duration::from_mins(2);
@@ -293,6 +293,17 @@ impl Federation<'_> {
 /// over `delayed`, the stamp of the `<delay/>` element. A missing or future timestamp is replaced by the current time.
 pub(super) fn origin_time(now: Now, t: Option<UnixMs>, delayed: Option<UnixMs>) -> UnixMs {
     t.or(delayed).filter(|stamp| is_plausible_timestamp(now, *stamp)).unwrap_or(now.wall)
+}
+
+/// The time for a subject that a replica logs without its primary, if the current subject is dated after `set_at`
+/// (default: now). The primary's clock may be ahead, and the replaced subject would then win after the outage.
+pub(crate) fn advanced_subject_time(view: RoomView<'_>, kind: LogKind, set_at: Option<UnixMs>) -> Option<UnixMs> {
+    if kind != LogKind::Subject || !view.info.is_replica() {
+        return None;
+    }
+    let current = view.log.subject()?.row.sent_at;
+    let next = current.plus(Duration::from_millis(1));
+    (set_at.unwrap_or(view.now.wall) < current && is_plausible_timestamp(view.now, next)).then_some(next)
 }
 
 /// Whether a peer's timestamp is not in the future, allowing for clock skew.

@@ -12,7 +12,7 @@ use warren_model::{FmucKeyRow, LogKind, Row, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, Stanza, ns};
 
 use super::Federation;
-use super::inbound::{is_plausible_timestamp, origin_time};
+use super::inbound::{advanced_subject_time, is_plausible_timestamp, origin_time};
 use super::peering::Peering;
 use super::replica::reflection;
 use super::wire::{self, Fmuc};
@@ -144,7 +144,7 @@ impl Federation<'_> {
             nick: &author.nick,
             ingress: Some(peer),
             id: id.clone(),
-            sent_at: Some(sent_at),
+            sent_at: Some(self.time_to_log(&received, sent_at)),
             digest: None,
             payload: Payload::Message(Message {
                 id: stanza.head.id.clone(),
@@ -179,6 +179,17 @@ impl Federation<'_> {
             return retract::apply_retraction(self.room, &logged, &content);
         }
         message::publish(self.room, &logged, &content);
+    }
+
+    /// A new subject from a downstream replica is dated like a local user's.
+    fn time_to_log(&self, received: &Received<'_>, sent_at: UnixMs) -> UnixMs {
+        if self.topology().is_primary(received.peer)
+            || received.delay_stamp().is_some()
+            || !self.room.federation.is_forwarded_by_replica(received.peer, received.fmuc)
+        {
+            return sent_at;
+        }
+        advanced_subject_time(self.room.view(), received.kind, Some(sent_at)).unwrap_or(sent_at)
     }
 
     /// Whether a recent moderation notice names the message. With a standby there are two routes between sites, so a

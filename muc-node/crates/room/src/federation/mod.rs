@@ -145,6 +145,7 @@ use warren_xmpp::broadcast::PathState;
 use warren_xmpp::{PresenceType, Stanza, ns};
 
 use feature::PeerEvent;
+pub(crate) use inbound::advanced_subject_time;
 use peering::{Action, Event, Peering, PeeringContext};
 use policy::Policy;
 pub(crate) use policy::peers_for_user;
