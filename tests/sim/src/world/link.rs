@@ -1,6 +1,7 @@
 //! The simulated link, which is a node's connection to the XMPP network. In component mode (XEP-0114), a new connection
 //! replaces the existing one, as with Prosody's setting `component_conflict_resolve = "kick_old"`.
 
+use jid::BareJid;
 use warren_node::Input;
 use warren_xmpp::{Condition, Decoder, Event as XmlEvent, IqType, Kind, Limits, MessageType, StanzaError, ns};
 
@@ -396,7 +397,7 @@ impl World {
             return 0;
         };
         if is_peering_join(stanza) {
-            self.record_peering_join(at);
+            self.record_peering_join(at, [&head.from, &head.to].map(|room| Some(room.as_ref()?.to_bare())));
         }
         let (connection, ping) = (self.slot(at).link.connection, is_path_ping(stanza));
         let ledger = self.ledgers.entry((self.ledger_location(at), to)).or_default();
@@ -404,9 +405,9 @@ impl World {
     }
 
     /// Records a request to join the other site's room, and fails the run if such requests repeat without a back-off.
-    fn record_peering_join(&mut self, at: Location) {
+    fn record_peering_join(&mut self, at: Location, rooms: [Option<BareJid>; 2]) {
         let now = self.now;
-        let joins = &mut self.sites[at.site].recent_joins;
+        let joins = self.sites[at.site].recent_joins.entry(rooms).or_default();
         joins.retain(|before| before + SEC > now);
         joins.push_back(now);
         if joins.len() == MAX_JOINS_PER_SECOND {

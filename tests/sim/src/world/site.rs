@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
+use jid::BareJid;
 use warren_model::clock_guard::SiteTime;
 use warren_model::people::PeerLists;
 use warren_model::{Batch, Epoch, Lane, Path};
@@ -126,8 +127,8 @@ pub(crate) struct Site {
     pub snapshots: VecDeque<(Micros, Model)>,
     /// The times at which a process or a connection failed in a way that can lose received stanzas.
     pub disruptions: Vec<Micros>,
-    /// The times at which the room recently asked to join the other site's room.
-    pub recent_joins: VecDeque<Micros>,
+    /// The times at which a room recently asked to join another, by the addresses of both.
+    pub recent_joins: BTreeMap<[Option<BareJid>; 2], VecDeque<Micros>>,
 }
 
 impl Site {
@@ -151,7 +152,7 @@ impl Site {
             listed_sites: BTreeSet::new(),
             snapshots: VecDeque::new(),
             disruptions: Vec::new(),
-            recent_joins: VecDeque::new(),
+            recent_joins: BTreeMap::new(),
         }
     }
 
