@@ -286,6 +286,18 @@ fn long_archive_survives_losses_and_restarts_and_ends_with_the_newest_messages()
 }
 
 #[test]
+fn rebuilt_hub_gets_a_message_that_is_dated_ahead_of_every_clock() {
+    let mut fleet = Fleet::new();
+    let lead = Duration::from_mins(3);
+    fleet.sites.rooms[SHIP].now.wall = fleet.sites.rooms[SHIP].now.wall.plus(lead);
+    fleet.say(SHIP, "early");
+    fleet.sites.rooms[SHIP].now.wall = fleet.sites.rooms[SHIP].now.wall.minus(lead);
+    fleet.rebuild(HUB);
+    fleet.recover(HUB, SHIP);
+    assert!(fleet.sites.rooms[HUB].log_contains("#early"));
+}
+
+#[test]
 fn further_source_without_news_costs_one_request() {
     let mut fleet = Fleet::new();
     fleet.chat(&[HUB, SHIP, TUG], 60);

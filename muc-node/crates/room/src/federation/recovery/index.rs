@@ -36,6 +36,9 @@ pub(super) type Point = (UnixMs, Key);
 pub(super) struct Range(pub Point, pub Point);
 
 impl Range {
+    /// Has no end, because an entry has the time of its origin, whose clock may have been ahead of all others.
+    pub(super) const ALL: Self = Self((UnixMs(0), 0), (UnixMs(u64::MAX), 0));
+
     /// Includes both times.
     pub(super) fn of_times(first: UnixMs, last: UnixMs) -> Self {
         Self((first, 0), (UnixMs(last.0.saturating_add(1)), 0))

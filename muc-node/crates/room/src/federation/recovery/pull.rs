@@ -26,8 +26,6 @@ const MAX_REFUSED_KEYS: usize = 2048;
 const FILE_PAGE_POSITIONS: u64 = 1024;
 /// Outlasts the re-creation of the resources after a restore.
 const CLOSED_GRACE: Duration = Duration::from_secs(30);
-/// A burst of messages can have times that are this far ahead of the clock.
-const TIME_MARGIN: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Pull {
@@ -146,10 +144,10 @@ impl Federation<'_> {
         !report.is_some_and(|report| report.id == recovery.id && report.has_messages)
     }
 
-    /// Fetches the messages up to now that `source` has and this room lacks, while their peering is up.
+    /// Fetches the messages that `source` has and this room lacks, while their peering is up.
     pub(in crate::federation) fn pull_archive(&mut self, source: &BareJid) {
         let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
-        pull.want(Range::of_times(UnixMs(0), self.now.wall.plus(TIME_MARGIN)));
+        pull.want(Range::ALL);
         pull.save(source, &mut self.room.outbox);
     }
 
@@ -167,7 +165,7 @@ impl Federation<'_> {
         if pull.report.as_ref().is_none_or(|report| report.id != recovery.id) {
             pull.report = Some(Report { id: recovery.id.clone(), ..Report::default() });
             pull.session = None;
-            pull.want(Range::of_times(UnixMs(0), recovery.started.plus(TIME_MARGIN)));
+            pull.want(Range::ALL);
             pull.save(&call.source, &mut self.room.outbox);
         }
         self.report_recovery(&call.source);
@@ -267,7 +265,7 @@ impl Federation<'_> {
 
     /// Returns true if a session has ended.
     fn advance_pull(&mut self, source: &BareJid, pull: &mut Pull) -> bool {
-        let Some(mut wanted) = pull.wanted else { return false };
+        let Some(wanted) = pull.wanted else { return false };
         if self.room.info.site().has_older_nodes || !pull.is_called() && !self.may_pull_uncalled(source) {
             return false;
         }
@@ -297,10 +295,6 @@ impl Federation<'_> {
                 let mut session = pull.session.take().unwrap_or_else(|| {
                     if let Some(report) = pull.report.as_mut().filter(|report| !report.has_messages) {
                         report.more_refused = 0;
-                    }
-                    // A first join brings only the join history, however long the recovery has been running.
-                    if pull.is_called() && self.room.federation.is_peer(source) {
-                        wanted = Range::of_times(UnixMs(0), self.now.wall.plus(TIME_MARGIN)).union(Some(wanted));
                     }
                     Session::new(wanted, self.is_trusted_source(source) && self.policy().is_standby_pair(source))
                 });

@@ -181,6 +181,7 @@ impl Federation<'_> {
             return Err(MALFORMED.into());
         }
         if let Request::Compare { range, proofs: Some(_), .. } = request
+            && range.1 < Range::ALL.1
             && session.lead >= Duration::from_secs(1)
         {
             session.ranges.push((Range(range.1, (range.1.0.plus(session.lead), 0)), None));
