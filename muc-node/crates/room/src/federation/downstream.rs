@@ -137,13 +137,15 @@ impl Federation<'_> {
         }
         self.check_response(peer, Some(resumed));
         self.check_for_lost_entries(peer, resumed.h.as_deref());
+        // The switch deletes the acknowledgements of less preferred rooms.
+        let seen_limit = self.positions(peer).seen_limit();
         self.switch_uplink(peer);
         let mut stale = self.room.occupants.nicks_of_peer(peer);
         stale.retain(|nick| !unchanged.contains(nick));
         let covered = self.covered_by(peer, fmuc);
         let position = self
             .position_for_standby(peer, resumed, &covered)
-            .or_else(|| self.positions(peer).for_response(resumed, &fmuc.seen));
+            .or_else(|| self.positions(peer).for_response(resumed, &fmuc.seen, seen_limit));
         let now = self.now;
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         peering.covered = covered;

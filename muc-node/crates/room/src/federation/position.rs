@@ -112,8 +112,32 @@ impl Positions<'_> {
         if peering.has_lost_its_data(resumed.session) { peering.acked_since() } else { None }
     }
 
+    /// Downstream side: the position beyond which the peer's `<seen/>` proves nothing. A room that has used this one as
+    /// its standby may have relayed only its join history, which hides the earlier messages that no upstream room has.
+    pub(super) fn seen_limit(self) -> Option<Seq> {
+        let Topology { info, state, .. } = self.topology;
+        let is_downstream = |room: &BareJid| state.is_peer(room) && !state.has_uplink_to(room);
+        if !state.peers().any(is_downstream) {
+            return None;
+        }
+        let acked = state.uplinks().map(|peering| peering.row().tx_acked).max()?;
+        // A reloaded room lacks the ids of its own earlier messages.
+        if !self.topology.policy().has_standby_uplink() || acked < self.log.loaded_head() {
+            return Some(acked);
+        }
+        // An upstream room does not acknowledge the messages that it has sent, and the next one does not need them.
+        let mut unacked = state.seen.arrivals().filter(|(_, seq, _)| *seq > acked);
+        let (_, first, _) = unacked.find(|&(origin, ..)| origin == info.jid() || is_downstream(origin))?;
+        Some(Seq(first.0.saturating_sub(1)))
+    }
+
     /// Downstream side: the position up to which the upstream room has this room's entries, if its response tells.
-    pub(super) fn for_response(self, resumed: &Resumed, seen: &BTreeMap<BareJid, Box<str>>) -> Option<Seq> {
+    pub(super) fn for_response(
+        self,
+        resumed: &Resumed,
+        seen: &BTreeMap<BareJid, Box<str>>,
+        seen_limit: Option<Seq>,
+    ) -> Option<Seq> {
         if self.topology.state.conversation.is_some() && resumed.h.is_none() {
             // The neighbour's predecessor may have acknowledged any message without passing it on.
             return Some(Seq(0));
@@ -128,7 +152,8 @@ impl Positions<'_> {
         }
         let confirmed = resumed.h.as_deref().and_then(|h| self.confirmed(h));
         let base = confirmed.or(self.acked()).filter(|_| !seen.is_empty());
-        confirmed.max(base.map(|base| self.claims(seen, false).position(base)))
+        let claimed = base.map(|base| self.claims(seen, false).position(base));
+        confirmed.max(claimed.map(|claimed| claimed.min(seen_limit.unwrap_or(claimed))))
     }
 
     /// Places a peer that was up to date with another room, or with an earlier state of this one, until `behind` ago.
