@@ -62,6 +62,10 @@ impl Acknowledgements {
         self.reactions.iter().rev().filter(|(_, it)| it.may_overtake).map(|(seq, it)| (seq, &it.candidate))
     }
 
+    pub(super) fn candidate(&self, seq: Seq) -> Option<&Candidate> {
+        self.reactions.get(&seq).map(|reaction| &reaction.candidate)
+    }
+
     pub(super) fn contains(&self, seq: Seq) -> bool {
         self.reactions.contains_key(&seq)
     }

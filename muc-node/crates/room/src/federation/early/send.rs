@@ -153,22 +153,39 @@ impl Sender<'_> {
             return;
         }
         let timeout = self.policy().peer_timers(peer).ack_timeout;
-        let oldest_arrival = self.room.federation.early.arrivals.oldest().map(|(seq, _)| seq);
         let Some(peering) = self.room.federation.peering_mut(peer).filter(|it| it.accepts_early_copies()) else {
             return;
         };
-        let needed_from = peering.row().tx_acked.min(oldest_arrival.unwrap_or(Seq(u64::MAX)));
-        let copies = &mut peering.early;
-        copies.unanswered.retain(|copy| self.now.mono < copy.since + timeout);
-        while copies.progress.len() > MAX_ARRIVALS
-            || copies.progress.first_key_value().is_some_and(|(seq, _)| *seq < needed_from)
-        {
-            copies.progress.pop_first();
-        }
+        peering.early.unanswered.retain(|copy| self.now.mono < copy.since + timeout);
+        self.prune_early_progress(peer);
         for priority in [Priority::Urgent, Priority::Acknowledgement, Priority::Live] {
             for (seq, id) in self.select_candidates(peer, priority) {
                 self.begin_early_copy(peer, Unanswered { seq, id, priority, since: self.now.mono, read: None });
             }
+        }
+    }
+
+    /// Keeps the progress of a candidate until the peer has acknowledged its turn, which can outlast the record of its
+    /// arrival. Otherwise, each receipt would cause another copy.
+    fn prune_early_progress(&mut self, peer: &BareJid) {
+        let Some(peering) = self.room.federation.peering(peer) else { return };
+        let early = &self.room.federation.early;
+        let acked = peering.row().tx_acked;
+        let needed_from = early.arrivals.oldest().map_or(acked, |(seq, _)| seq.min(acked));
+        let excess = peering.early.progress.len().saturating_sub(MAX_ARRIVALS);
+        let mut obsolete = Vec::new();
+        for &seq in peering.early.progress.keys() {
+            if seq >= needed_from && obsolete.len() >= excess {
+                break;
+            }
+            let candidate = early.candidates.get(seq).or_else(|| early.acknowledgements.candidate(seq));
+            if candidate.is_none_or(|it| it.turn.is_some_and(|turn| turn <= acked)) {
+                obsolete.push(seq);
+            }
+        }
+        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        for seq in obsolete {
+            peering.early.progress.remove(&seq);
         }
     }
 
