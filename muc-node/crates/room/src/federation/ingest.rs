@@ -106,7 +106,7 @@ impl Federation<'_> {
         let content = self.content_to_log(&received);
         let digest = received.digest(&content);
         if self.handle_duplicate(&received, digest) {
-            return;
+            return self.files().on_files_repeated(peer, &fmuc.attachments);
         }
         let user = fmuc.from.as_ref().filter(|_| received.moderation.is_none());
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());

@@ -126,6 +126,19 @@ impl PeerFeature<'_, Transfers> {
         self.send_file_signal(peer, Lane::Preview, &Signal::Noted(id));
     }
 
+    /// Retries the failed transfers of a message that `peer` has sent again. A relay that has lost its store knows of
+    /// the files again once a sync has returned their message.
+    pub(in crate::federation) fn on_files_repeated(&mut self, peer: &BareJid, ids: &[FileId]) {
+        for id in ids {
+            if self.exchanges_files_with(peer)
+                && self.state.reads.len() < MAX_READS
+                && !self.state.pending.downloads.contains_key(id)
+            {
+                self.read_files(Purpose::Revisit(peer.clone()), FileQuery::Get(*id));
+            }
+        }
+    }
+
     /// A downstream room may restart only a failed transfer, as its users can.
     pub(super) fn finish_late_ready(&mut self, peer: &BareJid, file: FileRow) {
         if self.policy().is_uplink_candidate(peer)
