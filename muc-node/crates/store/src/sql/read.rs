@@ -1,6 +1,7 @@
 //! Implements every [`Query`] for both databases.
 
 use std::collections::HashMap;
+use std::sync::LazyLock;
 
 use jid::BareJid;
 use warren_model::{
@@ -19,6 +20,12 @@ use crate::{
 
 /// Objects are read in pages, because a store may hold 100,000 and their bodies should not all be in memory at once.
 const OBJECTS_PER_PAGE: usize = 5000;
+/// The number of the last commit of a row of `lane`. On SQLite, a commit that adds a row to `batch` does not update
+/// `lane`, which saves one of the five pages that a message would write.
+pub const LAST_BATCH: &str = "coalesce((SELECT max(batch.batch) FROM batch \
+    WHERE batch.lane = lane.id AND batch.batch > lane.batch), lane.batch)";
+static LANES: LazyLock<String> =
+    LazyLock::new(|| format!("SELECT id, incarnation, epoch, {LAST_BATCH}, open FROM lane ORDER BY id"));
 const OBJECT: &str = "SELECT kind, namespace, name, uid, generation, digest, body FROM object";
 const OCCUPIED: &str = "SELECT domain, localpart FROM room \
     WHERE EXISTS (SELECT 1 FROM occupant WHERE occupant.room = room.id) \
@@ -290,7 +297,7 @@ fn old_keys(room: RoomId, keep: usize, max: usize) -> Statement<'static> {
 fn backlog<D: Database>(db: &mut D) -> Result<Backlog, D::Error> {
     let statements = [
         D::SNAPSHOT,
-        "SELECT id, incarnation, epoch, batch, open FROM lane ORDER BY id",
+        LANES.as_str(),
         "SELECT lane, batch, touched FROM batch ORDER BY lane, batch",
         "SELECT lane, local, remote, batch FROM watermark ORDER BY lane, local, remote",
         "SELECT id, domain, localpart FROM room",

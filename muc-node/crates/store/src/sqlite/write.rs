@@ -9,6 +9,7 @@ use warren_model::{
     RoomWrite, Routed, Row, Shard, UnixMs,
 };
 
+use crate::sql::read::LAST_BATCH;
 use crate::sql::tables::{Table, names};
 use crate::sql::{Statement, Value, destroy, files, int, service_ban, site_recovery, tombstone, write};
 use crate::types::{Spans, lane_after, spans_to_text};
@@ -24,6 +25,8 @@ static RECORD: Sql = Sql::new(|| insert::<RecordRow>(&["room"]) + &RecordRow::or
 static LOG: Sql = Sql::new(|| insert::<LogRow>(&["room", "lane", "batch"]));
 static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq"));
 static FMUC_KEY: Sql = Sql::new(|| insert::<FmucKeyRow>(&["room"]) + "ON CONFLICT DO NOTHING");
+static OPEN_LANE: Sql = Sql::new(|| format!("SELECT {LAST_BATCH}, epoch FROM lane WHERE id = ?1 AND open = 1"));
+const SET_LAST_BATCH: &str = "UPDATE lane SET batch = ?2 WHERE id = ?1";
 
 /// Builds an `INSERT` for one row. `leading` lists the extra columns that precede the row's fields.
 fn insert<T: Table>(leading: &[&str]) -> String {
@@ -114,7 +117,7 @@ ON CONFLICT (room, remote) DO UPDATE SET seq = min(seq, excluded.seq)";
 /// while that row is marked open. This closes all existing rows, raises the ownership epoch and adds an open row for
 /// the caller.
 pub fn take_over(conn: &Connection, incarnation: Incarnation, now: UnixMs) -> rusqlite::Result<Ownership> {
-    run(conn, "UPDATE lane SET open = 0 WHERE open = 1", [])?;
+    run(conn, &format!("UPDATE lane SET open = 0, batch = {LAST_BATCH} WHERE open = 1"), [])?;
     run(conn, RECORD_UNDELIVERED, [])?;
     run(conn, "DELETE FROM batch WHERE lane IN (SELECT id FROM lane WHERE open = 0)", [])?;
     let old: u32 = conn.query_row("SELECT epoch FROM meta", [], |r| r.get(0))?;
@@ -135,22 +138,19 @@ pub fn take_over(conn: &Connection, incarnation: Incarnation, now: UnixMs) -> ru
 
 /// Executes the statements of a group commit, between `BEGIN` and `COMMIT`.
 pub fn write_group(conn: &Connection, lane: Lane, known: Option<Batch>, work: &[Work]) -> Result<Batch, SqlError> {
-    // `UPDATE ... RETURNING` would create a temporary table in every commit. The transaction holds the write lock, so
-    // the row cannot change between the two statements.
-    let fence = conn
-        .prepare_cached("SELECT batch + 1, epoch FROM lane WHERE id = ?1 AND open = 1 AND (?2 IS NULL OR batch = ?2)")?
-        .query_row(params![int(lane.0), known.map(|known| int(known.0))], |r| {
-            Ok((r.get::<_, i64>(0)?, r.get::<_, u32>(1)?))
-        })
-        .optional()?;
-    let Some((batch, epoch)) = fence else { return Err(SqlError::Fenced) };
-    run(conn, "UPDATE lane SET batch = ?2 WHERE id = ?1", [int(lane.0), batch])?;
-    let mut writer = GroupWriter { conn, lane: int(lane.0), batch, epoch: Epoch(epoch), spans: Spans::default() };
+    let (last, epoch) = open_lane(conn, lane)?.ok_or(SqlError::Fenced)?;
+    if known.is_some_and(|known| known != last) {
+        return Err(SqlError::Fenced);
+    }
+    let batch = int(last.0 + 1);
+    let mut writer = GroupWriter { conn, lane: int(lane.0), batch, epoch, spans: Spans::default() };
     for (index, w) in work.iter().enumerate() {
         w.check().map_err(|why| SqlError::Rejected(index, why))?;
         writer.write_item(index, w)?;
     }
-    if !writer.spans.list().is_empty() {
+    if writer.spans.list().is_empty() {
+        run(conn, SET_LAST_BATCH, [writer.lane, batch])?;
+    } else {
         run(
             conn,
             "INSERT INTO batch (lane, batch, touched) VALUES (?1, ?2, ?3)",
@@ -288,13 +288,18 @@ impl GroupWriter<'_> {
 
 /// Returns the number of the last commit on `lane`, or `None` if the lane is closed because its writer was fenced.
 pub fn last_batch(conn: &Connection, lane: Lane) -> rusqlite::Result<Option<Batch>> {
-    let sql = "SELECT batch FROM lane WHERE id = ?1 AND open = 1";
-    conn.query_row(sql, [int(lane.0)], |r| Ok(Batch(unsigned(r.get(0)?)))).optional()
+    Ok(open_lane(conn, lane)?.map(|(last, _)| last))
+}
+
+/// Returns the last commit and the epoch of `lane`, if it is open.
+fn open_lane(conn: &Connection, lane: Lane) -> rusqlite::Result<Option<(Batch, Epoch)>> {
+    let mut statement = conn.prepare_cached(&OPEN_LANE)?;
+    statement.query_row([int(lane.0)], |r| Ok((Batch(unsigned(r.get(0)?)), Epoch(r.get(1)?)))).optional()
 }
 
 /// See [`crate::Backend::trim_batches`].
 pub fn trim_batches(conn: &Connection, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, SqlError> {
-    last_batch(conn, lane)?.ok_or(SqlError::Fenced)?;
+    let last = last_batch(conn, lane)?.ok_or(SqlError::Fenced)?;
     let lane = int(lane.0);
     let mut through = int(released.0);
     for path in awaited {
@@ -305,6 +310,10 @@ pub fn trim_batches(conn: &Connection, lane: Lane, released: Batch, awaited: &[P
         through = through.min(confirmed.unwrap_or(0));
     }
     let deleted = run(conn, "DELETE FROM batch WHERE lane = ?1 AND batch <= ?2", [lane, through])?;
+    if deleted > 0 {
+        // The deleted rows may have held the only record of the last commit's number.
+        run(conn, SET_LAST_BATCH, [lane, int(last.0)])?;
+    }
     run(conn, "DELETE FROM watermark WHERE lane IN (SELECT id FROM lane WHERE open = 0)", [])?;
     run(conn, "DELETE FROM lane WHERE open = 0", [])?;
     Ok(deleted as u64)

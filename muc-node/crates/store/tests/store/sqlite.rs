@@ -52,6 +52,19 @@ fn writer_uses_wal_with_synchronous_full() {
 }
 
 #[test]
+fn commit_number_survives_the_deletion_of_its_record() {
+    let (_dir, path) = temp_store_path();
+    let mut store = open(&path).unwrap();
+    let lane = store.take_over(Incarnation(1), NOW).unwrap().lane;
+    store.commit(lane, &[work(1, vec![Row::Room(room(1, "r@rooms.example")), Row::Log(message(1))])]).unwrap();
+    assert_eq!(store.commit_after(lane, Some(Batch(0)), &[]), Err(CommitError::Fenced));
+    assert_eq!(store.trim_batches(lane, Batch(1), &[]), Ok(1));
+    assert_eq!(store.commit_after(lane, Some(Batch(1)), &[work(1, vec![Row::Log(message(2))])]), Ok(Batch(2)));
+    store.take_over(Incarnation(2), NOW).unwrap();
+    assert_eq!(store.backlog().unwrap().lanes[0].batch, Batch(2));
+}
+
+#[test]
 fn files_are_private_to_their_owner() {
     let (dir, path) = temp_store_path();
     let mut store = open(&path).unwrap();
