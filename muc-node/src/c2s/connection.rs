@@ -63,17 +63,19 @@ pub(super) struct Connection {
     websocket: Option<Box<WebSocketContext>>,
     /// Output that the socket has not accepted. It ends at the boundary of a WebSocket frame.
     unwritten: Vec<u8>,
+    /// The last write left nothing in the socket's own buffers.
+    is_flushed: bool,
 }
 
 impl Connection {
     pub fn tcp(socket: TcpStream) -> Self {
-        Self { socket: Box::new(socket), websocket: None, unwritten: Vec::new() }
+        Self { socket: Box::new(socket), websocket: None, unwritten: Vec::new(), is_flushed: false }
     }
 
     pub fn websocket(io: BoxedIo) -> Self {
         let config = WebSocketConfig::default().read_buffer_size(WEBSOCKET_BUFFER_BYTES);
         let websocket = Some(Box::new(WebSocketContext::new(Role::Server, Some(config))));
-        let mut connection = Self { socket: Box::new(io), websocket, unwritten: Vec::new() };
+        let mut connection = Self { socket: Box::new(io), websocket, unwritten: Vec::new(), is_flushed: false };
         connection.set_max_message_bytes(MAX_UNAUTHENTICATED_MESSAGE_BYTES);
         connection
     }
@@ -91,7 +93,7 @@ impl Connection {
     /// Runs the server side of a TLS handshake.
     pub async fn accept_tls(self, config: Arc<ServerConfig>) -> io::Result<Self> {
         let socket = Box::new(TlsAcceptor::from(config).accept(self.socket).await?);
-        Ok(Self { socket, websocket: self.websocket, unwritten: self.unwritten })
+        Ok(Self { socket, websocket: self.websocket, unwritten: self.unwritten, is_flushed: false })
     }
 
     pub fn move_to_current_runtime(&mut self) {
@@ -145,14 +147,19 @@ impl Connection {
     /// the result is pending, the rest is queued.
     pub fn poll_send(&mut self, cx: &mut Context<'_>, mut bytes: &[u8]) -> Poll<io::Result<()>> {
         let written = write_all(&mut *self.socket, cx, &mut bytes);
+        self.is_flushed = matches!(written, Poll::Ready(Ok(())));
         self.queue(bytes);
         written
     }
 
     /// Writes the queued output.
     pub fn poll_flush(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.is_flushed && self.unwritten.is_empty() {
+            return Poll::Ready(Ok(()));
+        }
         let mut rest = self.unwritten.as_slice();
         let written = write_all(&mut *self.socket, cx, &mut rest);
+        self.is_flushed = matches!(written, Poll::Ready(Ok(())));
         match rest.len() {
             0 => self.unwritten = Vec::new(),
             remaining => drop(self.unwritten.drain(..self.unwritten.len() - remaining)),

@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::Args;
+use futures::stream::{FuturesUnordered, StreamExt};
 use tokio::runtime;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::task::spawn_blocking;
@@ -140,6 +141,11 @@ async fn serve(args: &ServeArgs) -> anyhow::Result<()> {
     served
 }
 
+/// Gives a rarely ready future its own waker. `select!` would otherwise poll it in each turn of the event loop.
+async fn poll_when_woken<T>(future: impl Future<Output = T>) -> T {
+    FuturesUnordered::from_iter([future]).select_next_some().await
+}
+
 async fn serve_until_signal(
     args: &ServeArgs,
     signals: &mut Signals,
@@ -158,7 +164,7 @@ async fn serve_until_signal(
     };
     let signal = tokio::select! {
         biased;
-        signal = signals.next() => signal,
+        signal = poll_when_woken(signals.next()) => signal,
         ended = serve_node(args, &mut driver, &control, (plan, secrets), health, &mut hangups) => match ended? {},
     };
     tracing::info!(signal, "stopping");

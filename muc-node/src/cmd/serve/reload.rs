@@ -7,7 +7,7 @@ use anyhow::{anyhow, bail};
 use tokio::signal::unix::Signal;
 use warren_control::Registry;
 
-use super::blocking;
+use super::{blocking, poll_when_woken};
 use crate::control::Control;
 use crate::control::apply::{self, DepthArgs, DesiredState, Plan, Review};
 use crate::control::reload::Reloaded;
@@ -58,8 +58,8 @@ pub async fn run_with_reloads(
         let caller = tokio::select! {
             biased;
             ended = driver.run() => match ended? {},
-            _ = hangups.recv() => None,
-            caller = control.reloads().next() => caller,
+            _ = poll_when_woken(hangups.recv()) => None,
+            caller = poll_when_woken(control.reloads().next()) => caller,
         };
         let trigger = if caller.is_some() { "reload" } else { "SIGHUP" };
         // Sending a result fails only if the node is stopping.
