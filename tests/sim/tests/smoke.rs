@@ -271,6 +271,10 @@ fn swarm_seeds_with_people_pass() {
         (1_798_900_429, "a ship's moderation reaches the hub before the message in the standby's backlog"),
         (1_798_900_466, "a ship recovers a message whose file the hub can no longer fetch"),
         (1_799_000_439, "a replica's rate limit delays the reflection of a message with a file"),
+        (1_799_100_060, "a relay's peer has acknowledged the position of an early message, but not its turn"),
+        (1_799_100_081, "a ship relays the standby's join history to the hub before the standby's first sync"),
+        (1_799_100_438, "a hub recovers a message that is dated after the start of its recovery"),
+        (1_799_200_122, "a ship gives up on a file before a sync returns its message to the rebuilt hub"),
     ] {
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
         assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");
