@@ -110,6 +110,8 @@ impl PeerFeature<'_, Transfers> {
                     requester.awaited.insert(get.id);
                     if file.source.as_ref() == Some(peer) {
                         self.handle_mutual_wait(file.id);
+                    } else if self.policy().is_uplink_candidate(peer) {
+                        self.handle_upstream_wait(peer, file.id);
                     }
                     if get.demand != Demand::Automatic {
                         self.demand_download(file, get.demand);

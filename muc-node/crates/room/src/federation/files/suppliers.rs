@@ -31,6 +31,8 @@ pub(super) struct Search {
     has_read_origin: bool,
     /// The source waits for the file from this site. That happens after one of them has lost its store.
     is_mutual: bool,
+    /// The upstream rooms, other than the source, that have asked this room for the file.
+    waiting_upstream: BTreeSet<BareJid>,
     /// The peers, other than relays, whose data has differed from the manifest.
     pub corrupt: BTreeSet<BareJid>,
     unknown_rounds: u32,
@@ -126,6 +128,7 @@ impl PeerFeature<'_, Transfers> {
         }
         let response = |peer: &BareJid| match search.absences.get(peer).copied() {
             Some(Absence::Waiting) if self.waits_only_for_this_room(peer, download) => Some(Absence::Unknown),
+            Some(Absence::Waiting) if self.waits_for_own_upload(peer, download) => Some(Absence::Unknown),
             absence => absence,
         };
         let responses: Vec<_> = self.relays_of(download).map(response).collect();
@@ -155,6 +158,13 @@ impl PeerFeature<'_, Transfers> {
         *peer == download.source && !policy.is_uplink_candidate(peer) && !policy.may_relay_ids_of(peer, origin)
     }
 
+    /// Whether the upstream room `peer` waits for an upload that this site has lost. If it finds another copy, its
+    /// `<ready/>` restarts the transfer.
+    fn waits_for_own_upload(&self, peer: &BareJid, download: &Download) -> bool {
+        let search = &download.search;
+        search.origin.as_ref() == Some(self.room.info.jid()) && search.waiting_upstream.contains(peer)
+    }
+
     /// Whether the site of the upload waits for the file itself.
     fn is_lost_at_origin(&self, download: &Download) -> bool {
         let Search { origin, is_mutual, .. } = &download.search;
@@ -167,6 +177,13 @@ impl PeerFeature<'_, Transfers> {
             && !std::mem::replace(&mut download.search.is_mutual, true)
         {
             self.read_origin(id);
+        }
+    }
+
+    /// Called when an upstream room that is not the source of a file asks this room for it.
+    pub(super) fn handle_upstream_wait(&mut self, peer: &BareJid, id: FileId) {
+        if let Some(download) = self.state.pending.downloads.get_mut(&id) {
+            download.search.waiting_upstream.insert(peer.clone());
         }
     }
 
