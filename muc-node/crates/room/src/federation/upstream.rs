@@ -3,7 +3,7 @@
 
 use jid::{BareJid, Jid, ResourceRef};
 use warren_model::fault::injected;
-use warren_model::{Direction, Flavour, PeeringState};
+use warren_model::{Direction, Flavour, PeeringState, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, Stanza, ns};
 
@@ -77,6 +77,7 @@ impl Federation<'_> {
         }
         peering.covered = covered;
         let rx_last = peering.accept_join(join, now);
+        let is_newest = peering.advance_newest_join(fmuc.sync, fmuc.extensions.time);
         let warren = peering.is_warren();
         let extensions = fmuc.extensions;
         let sync = SyncStart { extensions, session: fmuc.session, is_replica: fmuc.replica, position };
@@ -112,7 +113,10 @@ impl Federation<'_> {
             self.sender().announce_occupant(peer, &nick, false);
         }
         if let Some((user, nick)) = joining_user {
-            self.handle_remote_presence(peer, user, nick, stanza, &Fmuc { id: None, p: None, ..fmuc.clone() });
+            // An outdated join may predate the end of the user's listing, which no later sync would repeat.
+            let may_be_unlisted = !is_newest && self.room.federation.listings.first_end_after(Seq(0)).is_some();
+            let listed = if may_be_unlisted { None } else { fmuc.listed };
+            self.handle_remote_presence(peer, user, nick, stanza, &Fmuc { id: None, p: None, listed, ..fmuc.clone() });
         }
         if let Some(local) = joining_user
             .and_then(|(user, _)| self.room.occupants.by_peer_jid(peer, user))

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use warren_model::{Direction, Flavour, Now, PeeringState};
+use warren_model::{Direction, Flavour, Now, PeeringState, UnixMs};
 use warren_xmpp::{El, ns};
 
 use super::Peering;
@@ -23,6 +23,8 @@ pub(super) struct Numbering {
     is_behind_outdated: bool,
     /// The upstream room has handled the latest join, and has since asked for another.
     is_latest_void: bool,
+    /// Upstream side: the number and the peer's time of the most recently sent join among those accepted.
+    newest_join: Option<(u64, UnixMs)>,
 }
 
 /// What a downstream room does with a `<resumed/>`.
@@ -41,7 +43,7 @@ impl Peering {
 
     /// Downstream side: numbers a new join, and returns its `<sync/>`.
     pub(in crate::federation) fn number_join(&mut self, now: Now) -> El {
-        // Numbers are only compared for equality. The clock makes a repetition after a reload unlikely.
+        // Syncs are matched by equal numbers. The clock makes a repetition after a reload unlikely.
         let number = self.numbering.latest.map_or(now.wall.0 % FIRST_NUMBERS, |latest| latest.wrapping_add(1));
         self.numbering =
             Numbering { latest: Some(number), is_mutual: self.numbering.is_mutual, ..Numbering::default() };
@@ -50,7 +52,19 @@ impl Peering {
 
     /// Upstream side: records the number of the accepted join.
     pub(super) fn adopt_number(&mut self, number: Option<u64>) {
-        self.numbering = Numbering { latest: number, is_mutual: number.is_some(), ..Numbering::default() };
+        let newest_join = self.numbering.newest_join;
+        self.numbering = Numbering { latest: number, is_mutual: number.is_some(), newest_join, ..Numbering::default() };
+    }
+
+    /// Upstream side: records a join, and returns false if it is a duplicate or was overtaken. Neither value suffices
+    /// alone, because the numbers restart at a reload and the peer's clock can be set back.
+    pub(in crate::federation) fn advance_newest_join(&mut self, number: Option<u64>, time: Option<UnixMs>) -> bool {
+        let (Some(number), Some(time)) = (number, time) else { return true };
+        let is_newest = self.numbering.newest_join.is_none_or(|(known, sent_at)| number > known || time > sent_at);
+        if is_newest {
+            self.numbering.newest_join = Some((number, time));
+        }
+        is_newest
     }
 
     pub(super) fn is_numbered(&self) -> bool {
