@@ -163,7 +163,7 @@ impl PeerFeature<'_, Transfers> {
         }
     }
 
-    fn revisit(&mut self, file: FileRow) {
+    pub(super) fn revisit(&mut self, file: FileRow) {
         let id = file.id;
         let is_lost = file.state == FileState::Unavailable;
         if is_lost || file.state == FileState::OnRequest && self.room.info.primary().is_some() {
