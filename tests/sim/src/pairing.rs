@@ -289,6 +289,11 @@ mod tests {
     }
 
     #[test]
+    fn hub_does_not_return_to_a_key_that_only_its_lost_store_has_accepted() {
+        super::run(1_799_300_313).unwrap();
+    }
+
+    #[test]
     fn pairings_survive_losses_and_admit_no_intruder() {
         let seeds = std::env::var_os("PAIRING_SEEDS").map_or(30, |seeds| seeds.to_str().unwrap().parse().unwrap());
         for seed in 0..seeds {

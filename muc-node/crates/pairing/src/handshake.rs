@@ -107,6 +107,7 @@ impl Handshake {
         let session = if hub == self.peer {
             record.bind(&proven.current, now);
             record.public_key = proven.public_key;
+            response.skipped = transcript.prove_skipped(&self.keys, &challenge.trusted);
             response.has_met_twin = challenge.mark.is_some_and(|mark| record.compare_mark(mark));
             Session::with_hub(record, None, &self.keys[0], proven.current)
         } else {
@@ -149,8 +150,15 @@ impl Handshake {
             Standing::Expired => return Err(Refusal::Expired),
             Standing::Invited { .. } => {}
         }
+        let trusted = trust.key_of(&self.peer, &self.pairing).unwrap_or_default();
         let record = trust.entry(&self.peer, &self.pairing);
-        let has_new_key = !stands_by && record.bind(&proven.current, now);
+        let mut has_new_key = false;
+        if !stands_by {
+            // A lost store may have accepted a skipped key. Its statement would win against a history without that key.
+            for key in proven.keys_after(&trusted).into_iter().rev() {
+                has_new_key |= record.bind(key, now);
+            }
+        }
         if is_connected && !has_new_key && record.rebuilds.last().is_some_and(|last| *last != response.rebuild) {
             return Err(Refusal::Duplicate);
         }

@@ -3,10 +3,12 @@
 use warren_model::Secret;
 
 use crate::key::{is_signed, pin, public_key, sha256, sign};
-use crate::statement::Signed;
+use crate::statement::{MAX_REPLACED_KEYS, Signed};
 
 /// An abbreviated pin only selects one of the receiver's own keys, so it need not resist collisions.
 const ABBREVIATED_PIN_CHARS: usize = 12;
+/// Leaves room for the trusted key among the replaced keys of a statement.
+const MAX_SKIPPED_KEYS: usize = MAX_REPLACED_KEYS - 1;
 
 pub(super) fn abbreviate(pin: &str) -> &str {
     pin.get(..ABBREVIATED_PIN_CHARS).unwrap_or(pin)
@@ -42,6 +44,9 @@ pub struct Pair {
     /// The mark of the site's last handshake in the hub's store, or 0. Release 0.2.0 omits it.
     #[prost(fixed32, optional, tag = "9")]
     pub(crate) mark: Option<u32>,
+    /// The proofs for the site's keys between the current and the trusted one, newest first. Release 0.2.0 omits them.
+    #[prost(message, repeated, tag = "10")]
+    pub(crate) skipped: Vec<KeyProof>,
 }
 
 /// Shows that the sender has the private half of a key.
@@ -53,6 +58,12 @@ pub(crate) struct KeyProof {
     /// Its signature, which is valid only on this connection.
     #[prost(bytes = "vec", tag = "2")]
     pub(crate) signature: Vec<u8>,
+}
+
+impl KeyProof {
+    fn new(seed: &Secret, message: &[u8]) -> Self {
+        Self { key: public_key(seed), signature: sign(seed, message) }
+    }
 }
 
 /// The signer.
@@ -76,11 +87,17 @@ pub(super) struct Proven {
     /// The current key itself.
     pub public_key: Vec<u8>,
     earlier: Vec<String>,
+    skipped: Vec<String>,
 }
 
 impl Proven {
     pub fn has(&self, pin: &str) -> bool {
         self.current == pin || self.earlier.iter().any(|earlier| earlier == pin)
+    }
+
+    /// The peer's keys that are newer than `trusted`, newest first.
+    pub fn keys_after(&self, trusted: &str) -> Vec<&String> {
+        std::iter::once(&self.current).chain(&self.skipped).take_while(|pin| *pin != trusted).collect()
     }
 }
 
@@ -90,9 +107,17 @@ impl Transcript<'_> {
         let Some(current) = own.first() else { return Pair::default() };
         let earlier = own.iter().find(|seed| abbreviate(&pin(seed)) == trusted).or(code);
         let message = self.message(side, &public_key(current));
-        let prove = |seed| KeyProof { key: public_key(seed), signature: sign(seed, &message) };
+        let prove = |seed| KeyProof::new(seed, &message);
         let earlier = earlier.filter(|seed| *seed != current).map(prove);
         Pair { current: Some(prove(current)), earlier, ..Pair::default() }
+    }
+
+    /// Signs with a site's `own` keys between the first and the `trusted` one.
+    pub fn prove_skipped(&self, own: &[Secret], trusted: &str) -> Vec<KeyProof> {
+        let mut newer = own.iter().take_while(|seed| abbreviate(&pin(seed)) != trusted);
+        let Some(current) = newer.next() else { return Vec::new() };
+        let message = self.message(Side::Site, &public_key(current));
+        newer.take(MAX_SKIPPED_KEYS).map(|seed| KeyProof::new(seed, &message)).collect()
     }
 
     /// Returns `None` unless the signature of the current key is valid.
@@ -104,6 +129,7 @@ impl Transcript<'_> {
             current: verify(current)?,
             public_key: current.key.clone(),
             earlier: pair.earlier.iter().chain(&pair.stated).filter_map(verify).collect(),
+            skipped: pair.skipped.iter().take(MAX_SKIPPED_KEYS).filter_map(verify).collect(),
         })
     }
 

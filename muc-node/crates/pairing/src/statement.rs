@@ -10,7 +10,7 @@ use crate::key::{hash, is_signed, sign};
 
 /// Bounds a statement, because a site can rotate its key at will. Beyond it, only the version orders statements.
 const MAX_HISTORY_ENTRIES: usize = 52;
-const MAX_REPLACED_KEYS: usize = 4;
+pub(crate) const MAX_REPLACED_KEYS: usize = 4;
 /// The start of a key's hash that identifies it once it is replaced.
 const KEY_ID_BYTES: usize = 16;
 /// Leaves room for the fields of later releases, within the size of a frame before authentication.

@@ -116,6 +116,20 @@ fn each_rotation_outranks_the_last_whatever_the_clock_says() {
 }
 
 #[test]
+fn skipped_key_stays_replaced_only_if_the_site_proves_it() {
+    for (is_proven, expected) in [(true, 4), (false, 3)] {
+        let [mut hub, mut ship] = paired();
+        let mut lost = hub.clone();
+        ship.rotate(Secret([3; 32]));
+        lost.entry(SHIP, &invitation()).bind(&ship.pin(), UnixMs(NOW.0 - 1));
+        ship.rotate(Secret([4; 32]));
+        connect_with(&mut hub, &mut ship, |response| response.skipped[0].signature[0] ^= u8::from(!is_proven)).unwrap();
+        restore(&mut hub, &lost.identity()).unwrap();
+        assert_eq!(hub.key_of(SHIP, &invitation()), Some(site(SHIP, expected).pin()));
+    }
+}
+
+#[test]
 fn site_reports_a_hub_that_returns_after_its_replacement() {
     let [mut hub, mut ship] = paired();
     connect_with(&mut rebuilt(&hub), &mut ship, |response| assert!(!response.has_met_twin)).unwrap();
