@@ -275,6 +275,9 @@ fn swarm_seeds_with_people_pass() {
         (1_799_100_081, "a ship relays the standby's join history to the hub before the standby's first sync"),
         (1_799_100_438, "a hub recovers a message that is dated after the start of its recovery"),
         (1_799_200_122, "a ship gives up on a file before a sync returns its message to the rebuilt hub"),
+        (1_799_300_041, "a ship and its hub wait for each other's copy of a lost upload that the standby announced"),
+        (1_799_300_154, "a rebuilt relay regains a message from an upstream room that has given up on its file"),
+        (1_799_300_203, "a duplicate of a join arrives after the listing of its user has ended"),
     ] {
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
         assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");
