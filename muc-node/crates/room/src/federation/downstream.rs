@@ -136,6 +136,7 @@ impl Federation<'_> {
             return;
         }
         self.check_response(peer, Some(resumed));
+        self.offer_archive_to_rebuilt_relay(peer, resumed, fmuc);
         self.check_for_lost_entries(peer, resumed.h.as_deref());
         // The switch deletes the acknowledgements of less preferred rooms.
         let seen_limit = self.positions(peer).seen_limit();
@@ -162,6 +163,18 @@ impl Federation<'_> {
             self.replace_outdated_offer(peer, fmuc.extensions);
         } else {
             self.drive_peering(peer, Event::Lost(Loss::Gap));
+        }
+    }
+
+    /// A relay that has lost its data may have acknowledged this copy's messages without passing them on. A fleet with
+    /// a standby has its own procedure.
+    fn offer_archive_to_rebuilt_relay(&mut self, peer: &BareJid, resumed: &Resumed, fmuc: &Fmuc) {
+        if self.room.info.shares().source() == Some(peer)
+            && fmuc.path.as_ref().is_some_and(|path| !path.is_empty())
+            && !self.policy().is_in_standby_fleet()
+            && self.room.federation.peering(peer).is_some_and(|peering| peering.has_lost_its_data(resumed.session))
+        {
+            self.announce_archive();
         }
     }
 
