@@ -121,7 +121,7 @@ impl Positions<'_> {
             return None;
         }
         let acked = state.uplinks().map(|peering| peering.row().tx_acked).max()?;
-        // A reloaded room lacks the ids of its own earlier messages.
+        // `state.seen` omits this room's own messages from before it was loaded, so the search below could miss them.
         if !self.topology.policy().has_standby_uplink() || acked < self.log.loaded_head() {
             return Some(acked);
         }
