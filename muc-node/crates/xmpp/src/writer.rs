@@ -247,7 +247,7 @@ impl StanzaWriter {
         let kind = type_.kind();
         let name = kind.as_str();
         // Most stanzas fit without a reallocation.
-        let mut out = Vec::with_capacity(512);
+        let mut out = Vec::with_capacity(1024);
         out.push(b'<');
         out.extend_from_slice(name.as_bytes());
         let at = out.len();
@@ -354,9 +354,9 @@ impl StanzaWriter {
         } else {
             push_end_tag(&mut self.out, self.kind.as_str());
         }
-        // Many templates can be queued at once, so release the spare capacity.
-        self.out.shrink_to_fit();
-        Template { bytes: self.out.into(), at: self.at }
+        // Many templates can be queued at once, so release the spare capacity. With jemalloc, a copy is faster than
+        // `shrink_to_fit`.
+        Template { bytes: Bytes::copy_from_slice(&self.out), at: self.at }
     }
 }
 

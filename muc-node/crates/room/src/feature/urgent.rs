@@ -3,9 +3,11 @@
 //! The room in which a message is written checks the sender's right and rate. If either check fails, the message is
 //! sent without the header. Other sites and clients therefore rely on the header alone.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use memchr::memmem::Finder;
 use warren_model::gcra::{Keyed, Rate};
 use warren_model::{Affiliation, GUEST_PREFIX, Role, RoomConfig, UrgentPolicy, UrgentSenders};
 use warren_xmpp::form::is_true;
@@ -13,7 +15,6 @@ use warren_xmpp::{ChildRef, Content, El, ns};
 
 use super::settings::{ControlledBy, Kind, Setting, flag};
 use crate::notice::{self, NoticeKind};
-use crate::render::contains;
 use crate::room::Room;
 use crate::state::DecodedRow;
 
@@ -89,7 +90,9 @@ pub(crate) fn is_urgent(content: &Content) -> bool {
 
 /// [`is_urgent`] for the serialised content of a logged message.
 pub(crate) fn is_urgent_bytes(content: &[u8]) -> bool {
-    contains(content, ns::SHIM.as_bytes()) && Content::parse(content).is_ok_and(|content| is_urgent(&content))
+    // This runs for every message, and building the finder takes longer than the search.
+    static HEADERS: LazyLock<Finder<'_>> = LazyLock::new(|| Finder::new(ns::SHIM));
+    HEADERS.find(content).is_some() && Content::parse(content).is_ok_and(|content| is_urgent(&content))
 }
 
 /// Whether a logged message causes an urgent notification. A correction would repeat that of its original, and an

@@ -100,20 +100,23 @@ impl Content {
 
     /// The first child of this name and namespace ([`ns::CLIENT`] for the stanza namespace).
     pub fn find(&self, name: &str, ns: &str) -> Option<ChildRef<'_>> {
-        // Rooms check each message for about a dozen children that are usually absent. Comparing the name's length
-        // first rejects most candidates cheaply.
-        let candidates = self.index().iter().filter(|child| child.name as usize == name.len());
-        candidates.map(|child| child.view(&self.bytes)).find(|child| child.is(name, ns))
+        self.locate(name, ns).map(|child| child.view(&self.bytes))
+    }
+
+    // Rooms check each message for about a dozen children that are usually absent. A view would validate UTF-8 each time.
+    fn locate(&self, name: &str, ns: &str) -> Option<&Child> {
+        let mut candidates = self.index().iter().filter(|child| child.name as usize == name.len());
+        candidates.find(|child| child.name(&self.bytes) == name.as_bytes() && child.is_in(ns, &self.bytes))
     }
 
     /// Whether there is a child of this name and namespace.
     pub fn has(&self, name: &str, ns: &str) -> bool {
-        self.find(name, ns).is_some()
+        self.locate(name, ns).is_some()
     }
 
     /// Whether there is a child of this namespace.
     pub fn has_ns(&self, ns: &str) -> bool {
-        self.iter().any(|child| child.ns == ns)
+        self.index().iter().any(|child| child.is_in(ns, &self.bytes))
     }
 
     /// Returns the children for which `keep` is true. Nothing is copied if all of them are kept.
@@ -262,17 +265,26 @@ impl Child {
     /// The length of ` xmlns='`.
     pub const XMLNS_LEN: usize = 8;
 
+    fn name<'a>(&self, bytes: &'a [u8]) -> &'a [u8] {
+        let from = self.start as usize + 1;
+        bytes.get(from..from + self.name as usize).unwrap_or_default()
+    }
+
+    /// `None` for the stanza namespace.
+    fn declared_ns<'a>(&self, bytes: &'a [u8]) -> Option<&'a [u8]> {
+        let from = self.start as usize + 1 + self.name as usize + Self::XMLNS_LEN;
+        (self.ns != Self::STANZA_NS).then(|| bytes.get(from..from + self.ns as usize).unwrap_or_default())
+    }
+
+    fn is_in(&self, ns: &str, bytes: &[u8]) -> bool {
+        self.declared_ns(bytes).unwrap_or(ns::CLIENT.as_bytes()) == ns.as_bytes()
+    }
+
     fn view<'a>(&self, bytes: &'a [u8]) -> ChildRef<'a> {
-        let part = |from: usize, len: usize| {
-            bytes.get(from..from + len).and_then(|part| std::str::from_utf8(part).ok()).unwrap_or_default()
-        };
-        let name = self.start as usize + 1;
+        let text = |part: &'a [u8]| std::str::from_utf8(part).unwrap_or_default();
         ChildRef {
-            name: part(name, self.name as usize),
-            ns: match self.ns {
-                Self::STANZA_NS => ns::CLIENT,
-                len => part(name + self.name as usize + Self::XMLNS_LEN, len as usize),
-            },
+            name: text(self.name(bytes)),
+            ns: self.declared_ns(bytes).map_or(ns::CLIENT, text),
             bytes: bytes.get(self.start as usize..self.end as usize).unwrap_or_default(),
         }
     }

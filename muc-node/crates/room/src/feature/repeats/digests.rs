@@ -97,7 +97,8 @@ impl Digests {
 
 impl Chunk {
     fn key(&self) -> Box<str> {
-        format!("{KEY_PREFIX}{}", self.first.0).into()
+        // `format!` would reallocate twice for every message.
+        [KEY_PREFIX, &self.first.0.to_string()].concat().into()
     }
 
     /// The body consists of big-endian 64-bit words: `started`, and then each digest and its position.
