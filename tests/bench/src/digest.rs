@@ -11,8 +11,13 @@ use crate::time;
 
 /// Returns the CPU nanoseconds for the HMAC of one message.
 pub fn hmac_nanos() -> f64 {
+    time::nanos_per_call(3200, hmac_one())
+}
+
+/// Returns a closure that computes the HMAC of one message per call.
+pub fn hmac_one() -> impl Fn() {
     let keyed = <Hmac<Sha256> as KeyInit>::new(&[7; 64].into());
-    time::nanos_per_call(3200, || {
+    move || {
         black_box(keyed.clone().chain_update(black_box(MESSAGE)).finalize());
-    })
+    }
 }

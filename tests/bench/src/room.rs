@@ -30,15 +30,20 @@ pub fn bounds() -> Vec<Bound> {
         || handle_message(&mut large, &mut for_large, &mut effects),
         || handle_message(&mut small, &mut for_small, &mut other_effects),
     );
-    let (_, handle, decode) =
-        time::ratio(2000, || handle_message(&mut small, &mut for_small, &mut other_effects), codec::decode_one());
-    let hmac = digest::hmac_nanos();
+    let mut decode = codec::decode_one();
+    let hmac = digest::hmac_one();
+    let baseline = || {
+        decode();
+        hmac();
+    };
+    let (cost, handle_nanos, baseline_nanos) =
+        time::ratio(2000, || handle_message(&mut small, &mut for_small, &mut other_effects), baseline);
     vec![
         Bound {
             label: "Room::handle of a message : 1 decode + 1 HMAC",
-            ratio: handle / (decode + hmac),
+            ratio: cost,
             limit: Limit::AtMost(1.0),
-            figures: format!("{handle:.0} ns : {decode:.0} ns + {hmac:.0} ns"),
+            figures: format!("{handle_nanos:.0} ns : {baseline_nanos:.0} ns"),
         },
         Bound {
             label: "Room::handle, 10,000 : 10 occupants on one path",
