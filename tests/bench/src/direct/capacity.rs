@@ -7,8 +7,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use futures::{StreamExt, TryStreamExt, stream};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use tokio::task::spawn_blocking;
-use warren_testkit::direct::{PASSWORD, ROOM};
+use tokio::task::{JoinSet, spawn_blocking};
+use warren_testkit::direct::{DirectClient, PASSWORD, ROOM};
+use warren_xmpp::ns::STREAM_MANAGEMENT;
 
 use super::load::{LATENCY_LAYOUT, Steady, Users, wait_until_idle};
 use super::server::{Product, Server, account, room_jid, start_node};
@@ -33,18 +34,33 @@ pub async fn idle_memory() -> Result<Bound> {
         let mut client = connector.login(&account(user), PASSWORD).await?;
         client.enable_resumption().await?;
         client.send_initial_presence().await?;
-        anyhow::Ok(client.into_socket())
+        anyhow::Ok(client)
     };
-    let sockets: Vec<_> = stream::iter(0..CONNECTIONS).map(connect).buffer_unordered(50).try_collect().await?;
+    let mut logins = stream::iter(0..CONNECTIONS).map(connect).buffer_unordered(50);
+    let mut clients = JoinSet::new();
+    while let Some(client) = logins.try_next().await? {
+        clients.spawn(answer_probes(client));
+    }
     wait_until_idle(pid).await?;
-    let (after, sessions) = (node.child().resident()?, node.metric("warren_client_sessions").await?);
-    ensure!(sessions == sockets.len() as u64, "the node has {sessions} of {CONNECTIONS} sessions");
+    let after = node.child().resident()?;
+    let held = node.metric("warren_client_connections").await?;
+    ensure!(held == u64::from(CONNECTIONS), "the node holds {held} of {CONNECTIONS} connections");
     Ok(Bound {
         label: "KiB per idle TLS connection, at 10,000",
         ratio: f64::from(u32::try_from(after.saturating_sub(before) >> 10)?) / f64::from(CONNECTIONS),
         limit: Limit::AtMost(64.0),
         figures: format!("{} MiB before, {} MiB after", before >> 20, after >> 20),
     })
+}
+
+/// The node closes a connection that leaves an `<r/>` (XEP-0198) unanswered for a minute. The logins can take longer.
+async fn answer_probes(mut client: DirectClient) -> Result<()> {
+    while let Some(element) = client.recv(Duration::from_hours(1)).await? {
+        if element.is("r", STREAM_MANAGEMENT) {
+            client.send(&format!("<a xmlns='{STREAM_MANAGEMENT}' h='{}'/>", client.received_stanzas())).await?;
+        }
+    }
+    Ok(())
 }
 
 /// Compares the latency of a steady load with its latency beside a stalled client, and beside half-open connections.
