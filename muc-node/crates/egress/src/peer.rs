@@ -163,7 +163,7 @@ impl Egress {
         self.finish_update();
     }
 
-    /// The class of the next stanza for the peer `remote` apart from control traffic, if it is urgent or live.
+    /// The class of the next stanza for the peer `remote` apart from control traffic, if it may exceed the window.
     pub fn overtaking_class(&self, remote: &str) -> Option<PeerClass> {
         self.table.routes.get(self.table.find(remote)?)?.as_ref()?.queue.overtaking_class()
     }

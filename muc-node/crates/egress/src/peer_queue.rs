@@ -111,11 +111,12 @@ impl<T> PeerQueue<T> {
         if self.lanes[CONTROL].is_empty() { self.next_message_lane() } else { Some(CONTROL) }
     }
 
-    /// The class of the next item apart from control traffic, if it is urgent or live. Such an item may exceed the
-    /// window of a compact link. A reaction may not, because it would lengthen the queue before an urgent message.
+    /// The class of the next item apart from control traffic, if that item may exceed the window of a compact link.
     pub(crate) fn overtaking_class(&self) -> Option<PeerClass> {
         match self.next_message_lane()? {
             URGENT => Some(PeerClass::Urgent),
+            // A burst of reactions would keep the queue before an urgent message longer.
+            REACTION if self.lanes[REACTION].iter().nth(1).is_none() => Some(PeerClass::Reaction),
             LIVE => Some(PeerClass::Live),
             _ => None,
         }

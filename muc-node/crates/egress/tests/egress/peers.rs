@@ -147,6 +147,18 @@ fn backlog_keeps_a_quarter_of_the_link_under_a_flood() {
 }
 
 #[test]
+fn only_a_single_waiting_reaction_may_exceed_the_window() {
+    let mut world = World::with_compact_link();
+    world.send_to_peer(1, "old");
+    world.send_to_peer_as(1, Reaction, "first");
+    assert_eq!(world.egress.overtaking_class(PEER), Some(Reaction));
+    world.send_to_peer_as(2, Reaction, "second");
+    assert_eq!(world.egress.overtaking_class(PEER), None);
+    assert_eq!(world.write_to_peer(1), ["first"]);
+    assert_eq!(world.egress.overtaking_class(PEER), Some(Reaction));
+}
+
+#[test]
 fn flood_of_reactions_never_delays_an_urgent_message() {
     let mut world = World::with_compact_link();
     for _ in 0..600 {
