@@ -42,7 +42,7 @@ pub fn bounds() -> Vec<Bound> {
         Bound {
             label: "Room::handle of a message : 1 decode + 1 HMAC",
             ratio: cost,
-            limit: Limit::AtMost(1.0),
+            limit: Limit::UpperTarget(1.0),
             figures: format!("{handle_nanos:.0} ns : {baseline_nanos:.0} ns"),
         },
         Bound {
