@@ -115,7 +115,7 @@ impl<T> PeerQueue<T> {
     pub(crate) fn overtaking_class(&self) -> Option<PeerClass> {
         match self.next_message_lane()? {
             URGENT => Some(PeerClass::Urgent),
-            // A burst of reactions would keep the queue before an urgent message longer.
+            // Several waiting reactions stay within the window, so that they do not delay an urgent message.
             REACTION if self.lanes[REACTION].iter().nth(1).is_none() => Some(PeerClass::Reaction),
             LIVE => Some(PeerClass::Live),
             _ => None,

@@ -32,7 +32,7 @@ pub enum Priority {
     File,
     /// Chat in the order of the room's log, including a backlog.
     Ordered,
-    /// A new message that overtakes a backlog.
+    /// A new message that overtakes a backlog, or a single reaction to an urgent message.
     Live,
     /// An urgent message.
     Urgent,
