@@ -107,22 +107,22 @@ cluster-test: deps browser cluster-tools ## Install the charts on a local Kubern
 	@./tests/install-servers containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl
 	$(BUILD)
 	@echo "skipping the test that needs cert-manager$(if $(BEFORE),, and the upgrade test that needs BEFORE=DIR)"
-	IP_FAMILY=$(IP_FAMILY) WARREN_BEFORE=$(BEFORE) $(TEST) --test pods -- --ignored --nocapture --skip certificate:: $(if $(BEFORE),,--skip upgrade::) $(STORY)
+	IP_FAMILY=$(IP_FAMILY) WARREN_BEFORE=$(BEFORE) $(TEST) --test cluster -- --ignored --skip system:: --nocapture --skip certificate:: $(if $(BEFORE),,--skip upgrade::) $(STORY)
 
 cluster-kind: deps browser cluster-tools images ## Run the same tests on kind (needs Docker, not root)
 	@./images/build $(OUT) $(TARGET)/images/next localhost/next
 	@./tests/cluster/images $(TARGET)/images
-	./tests/cluster/kind $(TARGET)/images $(TEST) --test pods -- --ignored --nocapture $(STORY)
+	./tests/cluster/kind $(TARGET)/images $(TEST) --test cluster -- --ignored --skip system:: --nocapture $(STORY)
 
 soak: deps       ## Run the long tests at full size (TREES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
 	$(BUILD)
-	SEEDS=$(TREES) $(TEST) --test trees
-	PROPTEST_CASES=1000 $(TEST) --test lease
+	SEEDS=$(TREES) $(TEST) --test sites trees::
+	PROPTEST_CASES=1000 $(TEST) --test mesh lease::
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
 	MINUTES=$(MINUTES) $(TEST) --test faults -- --nocapture three_sites::
 	BACKLOG=$(BACKLOG) $(TEST) --test faults -- --nocapture --test-threads=1 backlog::
 	MESSAGES=$(MESSAGES) $(TEST) --test store -- --include-ignored --nocapture a_store_stops_growing a_million
-	ALL_STORIES=1 $(TEST) --test servers -- --nocapture dialback
+	ALL_STORIES=1 $(TEST) --test sites -- --nocapture dialback
 	FULL_SIZE=1 $(TEST) --test node -- --nocapture hostile::
 	ROOMS=$(or $(ROOMS),100000) $(TEST) --test node -- --nocapture unused_declared_rooms
 
@@ -184,7 +184,7 @@ bench-uploads: deps ## Measure a node's memory and chat's latency during 10 uplo
 
 bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms (10000) and a tenth of them, without a release build
 	$(BUILD)
-	$(TEST) --test api -- --ignored --nocapture operator::scale::
+	$(TEST) --test cluster -- --ignored --nocapture operator::scale::
 
 sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
 	$(BUILD)

@@ -1,4 +1,4 @@
-// Watches the dashboard in headless Chromium while tests/testkit/tests/system/dashboard.rs breaks and repairs a service.
+// Watches the dashboard in headless Chromium while tests/testkit/tests/sites/system/dashboard.rs breaks and repairs a service.
 //
 //   node dashboard.mjs '{"url": URL, "peer": DOMAIN, "title": TEXT, "rooms": COUNT, "screenshots": DIR}'
 //

@@ -1,4 +1,4 @@
-// Watches a federated room in Converse.js while tests/testkit/tests/system/converse.rs interrupts the network between its sites.
+// Watches a federated room in Converse.js while tests/testkit/tests/sites/system/converse.rs interrupts the network between its sites.
 //
 //   node notices.mjs '{"websocket": URL, "jid": JID, "password": TEXT, "room": JID, "peer": DOMAIN, "screenshots": DIR}'
 //

@@ -33,6 +33,7 @@ mod standby;
 mod start;
 mod stop;
 mod web;
+mod wire;
 
 mod system {
     mod administration;

@@ -6,7 +6,7 @@ use anyhow::ensure;
 use warren_cluster::{Capability, eventually};
 use warren_testkit::figure;
 
-use crate::{
+use super::{
     streams::{check_bob_can_chat, domain, install_home_server},
     world::{self, SITE_CHART, World, within},
 };

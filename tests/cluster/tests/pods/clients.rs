@@ -13,7 +13,7 @@ use warren_testkit::{
     figure, node,
 };
 
-use crate::{
+use super::{
     disruption::{kill, pods, wait_for_rollout},
     talk::pause,
     world::{self, INSTALL_DOC, ROOM, SITE_CHART, World, within},

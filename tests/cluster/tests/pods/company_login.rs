@@ -15,7 +15,7 @@ use tokio::{
 use warren_cluster::eventually;
 use warren_testkit::peers::{Ca, Port};
 
-use crate::{
+use super::{
     clients::{connector, create_secret, install_site, node_address, wait_until_ready, with_logs},
     disruption::{pods, wait_for_rollout},
     streams::domain,

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use warren_cluster::{Capability, Cluster, eventually};
 
-use crate::{
+use super::{
     talk::{Conversation, SITE, pause},
     world::{self, World, within},
 };

@@ -3,7 +3,7 @@
 use anyhow::{Context, ensure};
 use warren_cluster::eventually;
 
-use crate::{
+use super::{
     disruption::wait_for_rollout,
     talk::{Conversation, pause},
     world::{self, ROOM, SITE_CHART, World, within},

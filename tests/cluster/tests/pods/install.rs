@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail, ensure};
 use warren_cluster::eventually;
 use warren_testkit::{figure, node, peers::User};
 
-use crate::world::{self, CHART, ROOM, World, XMPP_TIMEOUT, send_and_confirm, within};
+use super::world::{self, CHART, ROOM, World, XMPP_TIMEOUT, send_and_confirm, within};
 
 #[test]
 #[ignore = "needs root, containerd and minutes: make cluster-test"]

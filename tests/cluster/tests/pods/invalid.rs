@@ -4,7 +4,7 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 use warren_cluster::eventually;
 
-use crate::world::{self, World, within};
+use super::world::{self, World, within};
 
 const AUTH_FAILURE_TEXTS: [&str; 2] = ["not-authorized", "correct spec.transport"];
 

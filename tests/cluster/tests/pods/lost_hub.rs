@@ -9,7 +9,7 @@ use warren_testkit::{
     figure,
 };
 
-use crate::{
+use super::{
     clients::with_logs,
     pairing::{self, HUB_ROOM, INVITE, SHIP_ROOM, find_code, log_in, talk},
     world::{self, SITE_CHART, World, within},

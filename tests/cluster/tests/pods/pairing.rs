@@ -7,7 +7,7 @@ use serde_json::json;
 use warren_cluster::eventually;
 use warren_testkit::{direct::DirectClient, figure};
 
-use crate::{
+use super::{
     clients::{LOCAL_DATABASE, connector, with_logs},
     talk::pause,
     world::{self, SITE_CHART, World, within},

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use warren_cluster::{Capability, Cluster, audit::Mark, eventually};
 
-use crate::{
+use super::{
     talk::SITE,
     world::{self, World},
 };

@@ -7,7 +7,7 @@ use serde_json::json;
 use tokio::time::sleep;
 use warren_cluster::{Cluster, eventually};
 
-use crate::{
+use super::{
     disruption::{kill, pod_with_link, pods, wait_for_rollout},
     talk::Conversation,
     world::{self, World, within},

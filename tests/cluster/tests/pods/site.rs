@@ -5,7 +5,7 @@ use std::time::Instant;
 use anyhow::{Context, Result, bail, ensure};
 use warren_testkit::figure;
 
-use crate::{
+use super::{
     disruption::{check_failover, wait_for_rollout},
     talk::{Conversation, SITE, pause},
     world::{self, ROOM, SITE_CHART, World, within},

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use warren_testkit::{figure, peers::Ca};
 
-use crate::{
+use super::{
     disruption::{kill, pods},
     talk::{Conversation, SITE, pause},
     world::{self, CHART, INSTALL_DOC, World, within},

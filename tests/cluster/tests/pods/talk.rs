@@ -10,7 +10,7 @@ use warren_testkit::{
     peers::{Arrival, User},
 };
 
-use crate::world::{ROOM, World, XMPP_TIMEOUT};
+use super::world::{ROOM, World, XMPP_TIMEOUT};
 
 /// A PostgreSQL pod, a MucService with two replicas, and a room.
 pub const SITE: &str = include_str!("site.yaml");

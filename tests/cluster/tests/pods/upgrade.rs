@@ -7,7 +7,7 @@ use serde_json::json;
 use warren_cluster::{Capability, eventually, nodes};
 use warren_testkit::figure;
 
-use crate::{
+use super::{
     disruption::{pod_with_link, pods, wait_for_deployment_field, wait_for_rollout},
     talk::{Conversation, pause},
     world::{self, CHART, ROOM, World, within},

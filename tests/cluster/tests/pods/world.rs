@@ -20,7 +20,7 @@ use tokio::{
 use warren_cluster::{Capability, Cluster, CommandOutput, Namespace, Programs, eventually, run_longer};
 use warren_testkit::peers::{User, error_of};
 
-use crate::rbac;
+use super::rbac;
 
 pub const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/warren");
 pub const SITE_CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/warren-site");

@@ -1,0 +1,7 @@
+//! Tests of the generated definitions, the examples and the manifest reader.
+
+#![allow(clippy::unwrap_used, reason = "test helpers may panic")]
+
+mod definitions;
+mod examples;
+mod manifests;

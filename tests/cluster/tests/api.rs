@@ -1,9 +1,0 @@
-//! System tests of the charts, the CRDs and the operator against a real API server.
-
-mod system {
-    mod chart;
-    mod definitions;
-    mod external;
-    mod operator;
-    mod server;
-}
