@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::k8s::{KubeSchema, Time};
 use crate::types::{DOMAIN, DurationText, SecretKeyRef, labels};
 use crate::units;
 use crate::workload::{ClientNetworkingSpec, ClientTlsSpec};
@@ -31,7 +30,7 @@ pub struct ClientsSpec {
     /// entries. Default: only publicUrl may.
     #[serde(default)]
     #[schemars(length(max = 64), inner(length(min = 1, max = 512)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub allowed_origins: Vec<String>,
     /// Whether clients must negotiate TLS before they log in. Default true.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -326,6 +325,6 @@ pub struct WebhookSpec {
     /// critical. Cannot be combined with urgent. At most 16 entries. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub urgent_severities: Vec<String>,
 }

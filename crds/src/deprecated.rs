@@ -8,11 +8,10 @@
 
 use std::collections::BTreeMap;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::k8s::{KubeSchema, Time};
 use crate::types::labels;
 
 /// The values of `MucService.spec.statusDetail`.

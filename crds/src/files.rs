@@ -1,8 +1,8 @@
 //! The fields for files: `MucService.spec.files` and `FederationPeer.spec.files`.
 
-use kube::KubeSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::k8s::KubeSchema;
 use crate::units;
 
 /// Whether the site stores files, and how much space they may use.

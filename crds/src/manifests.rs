@@ -5,6 +5,7 @@
 //! about other objects. A single error invalidates the whole directory.
 
 mod document;
+pub(crate) mod field_schema;
 mod files;
 mod node;
 mod schema;

@@ -1,23 +1,25 @@
 //! The `FederationPeer` resource: a remote site that may federate with this one.
 #![allow(clippy::struct_field_names, reason = "names match the YAML keys, and the derive copies the structs")]
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::deprecated::LabelsSpec;
 pub use crate::deprecated::PeerDirection;
 use crate::files::PeerFilesSpec;
+use crate::k8s::{KubeSchema, Time};
 use crate::room::JidExposureSpec;
 use crate::service::{Mechanism, RoomNamespaces};
 use crate::status::FederationPeerStatus;
 use crate::types::{DOMAIN, DOMAIN_OR_SUFFIX, DurationText, LOCALPART, SecretKeyRef};
 use crate::units;
 
+#[cfg(not(feature = "kube"))]
+pub type FederationPeer = crate::k8s::Object<FederationPeerSpec, FederationPeerStatus>;
+
 /// The desired state of the peer: its domain, the users that it may relay and the rooms that it may join.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, CustomResource, KubeSchema)]
-#[kube(
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[cfg_attr(feature = "kube", derive(kube::CustomResource), kube(
     group = "warren.chat",
     version = "v1alpha1",
     kind = "FederationPeer",
@@ -46,14 +48,16 @@ use crate::units;
         json_path = r#".status.conditions[?(@.type=="Ready")].message"#
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
-)]
+))]
 #[cfg_attr(test, kube(cel))]
 #[serde(rename_all = "camelCase")]
 pub struct FederationPeerSpec {
     /// The domain of the peer's rooms, not of its users. Must be in lower case, with internationalised labels as
     /// A-labels (xn--).
     #[schemars(length(min = 1, max = 253), regex(pattern = DOMAIN))]
-    #[x_kube(validation = Rule::new("self == self.lowerAscii()").message("domain must be in lower case"))]
+    #[cfg_attr(feature = "kube", x_kube(
+        validation = Rule::new("self == self.lowerAscii()").message("domain must be in lower case")
+    ))]
     pub domain: String,
 
     /// The users whose stanzas the peer may relay. Set exactly one of domains and any. A peer can never vouch for users
@@ -175,7 +179,7 @@ pub struct FederationPeerSpec {
     /// the XMPP server locates the peer, so this field is refused.
     #[serde(default)]
     #[schemars(length(max = 8))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["host".into(), "port".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["host".into(), "port".into()])))]
     pub endpoints: Vec<PeerEndpoint>,
 
     /// What happens when the peer kicks or bans a local user. Honour (default): the user is also removed from the local
@@ -244,7 +248,7 @@ pub enum CatchUp {
 pub struct StandbySpec {
     /// The addresses at which the other sites reach the standby, each as HOST:PORT, tried in order. 1 to 4 entries.
     #[schemars(length(min = 1, max = 4), inner(length(min = 3, max = 259)))]
-    #[x_kube(merge_strategy = ListMerge::Atomic)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Atomic))]
     pub addresses: Vec<String>,
 }
 
@@ -267,7 +271,7 @@ pub struct PeerAuth {
     /// it has one of these keys, regardless of its issuer. At most 8 entries. Default: any key.
     #[serde(default)]
     #[schemars(length(max = 8), inner(length(min = 64, max = 64), regex(pattern = "^[0-9a-f]+$")))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub pinned_sha256: Vec<String>,
     /// Authenticates the peer by its site key, which this site learns on the first connection. The commands peer invite
     /// and peer join write this field. It excludes mechanism, caBundleRef and pinnedSha256.
@@ -368,13 +372,15 @@ pub struct PeerLimits {
 /// The users whose stanzas a peer may relay. Exactly one field must be set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = Rule::new("has(self.domains) != (has(self.any) && self.any)")
-    .message("set exactly one of domains and any: true"))]
+#[cfg_attr(feature = "kube", x_kube(
+    validation = Rule::new("has(self.domains) != (has(self.any) && self.any)")
+        .message("set exactly one of domains and any: true")
+))]
 pub struct VouchSpec {
     /// The domains of the users that the peer may relay, in lower case and A-label form. An entry such as
     /// `*.fleet.example` covers all domains below fleet.example, except this site's own. 1 to 64 entries.
     #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 253), regex(pattern = DOMAIN_OR_SUFFIX)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub domains: Option<Vec<String>>,
     /// If true, the peer may relay any user outside homeDomains. This lets the peer impersonate any remote user, so set
@@ -386,12 +392,14 @@ pub struct VouchSpec {
 /// A selection of rooms that may be joined across sites. Set exactly one of localparts and all.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = Rule::new("has(self.localparts) != (has(self.all) && self.all)")
-    .message("set exactly one of localparts and all: true"))]
+#[cfg_attr(feature = "kube", x_kube(
+    validation = Rule::new("has(self.localparts) != (has(self.all) && self.all)")
+        .message("set exactly one of localparts and all: true")
+))]
 pub struct PeerRoomsSpec {
     /// The localparts of the selected rooms. 1 to 500 entries.
     #[schemars(length(min = 1, max = 500), inner(length(min = 1, max = 256), regex(pattern = LOCALPART)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub localparts: Option<Vec<String>>,
     /// If true, selects all rooms. In spec.rooms, this includes only rooms that a FederatedRoom declares, and for a

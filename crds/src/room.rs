@@ -1,19 +1,22 @@
 //! The `FederatedRoom` resource: a room's settings, affiliations and federation.
 
-use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::clients::{GroupEntry, WebhookSpec};
 pub use crate::deprecated::{CollisionSpec, LinkProfile, SyncSpec};
+use crate::k8s::KubeSchema;
 use crate::peer::{RemoteKick, RemoteModeration};
 use crate::service::ArchiveSpec;
 use crate::status::FederatedRoomStatus;
 use crate::types::{DurationText, LOCALPART, OBJECT_NAME, SecretKeyRef};
 
+#[cfg(not(feature = "kube"))]
+pub type FederatedRoom = crate::k8s::Object<FederatedRoomSpec, FederatedRoomStatus>;
+
 /// The desired state of the room: its address, settings and federation.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, CustomResource, KubeSchema)]
-#[kube(
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[cfg_attr(feature = "kube", derive(kube::CustomResource), kube(
     group = "warren.chat",
     version = "v1alpha1",
     kind = "FederatedRoom",
@@ -41,25 +44,29 @@ use crate::types::{DurationText, LOCALPART, OBJECT_NAME, SecretKeyRef};
         json_path = r#".status.conditions[?(@.type=="Ready")].message"#
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
-)]
+))]
 #[cfg_attr(test, kube(cel))]
-#[x_kube(
+#[cfg_attr(feature = "kube", x_kube(
     validation = Rule::new("has(self.localpart) == has(oldSelf.localpart)")
         .message("localpart may not be added or removed later: delete and re-create"),
     validation = Rule::new(
         "!has(self.federation) || has(self.federation.jidExposure) || \
          (has(self.config) && has(self.config.anonymity) && self.config.anonymity == 'NonAnonymous')"
     ).message("a federated semi-anonymous room must set federation.jidExposure, which controls who may see real JIDs")
-)]
+))]
 #[serde(rename_all = "camelCase")]
 pub struct FederatedRoomSpec {
     /// The MucService that hosts the room. Immutable.
-    #[x_kube(validation = Rule::new("self == oldSelf").message("serviceRef is immutable: delete and re-create"))]
+    #[cfg_attr(feature = "kube", x_kube(
+        validation = Rule::new("self == oldSelf").message("serviceRef is immutable: delete and re-create")
+    ))]
     pub service_ref: ServiceRef,
 
     /// The part of the room's address before the @. 1 to 256 characters. Immutable. Default: metadata.name.
     #[schemars(length(min = 1, max = 256), regex(pattern = LOCALPART))]
-    #[x_kube(validation = Rule::new("self == oldSelf").message("localpart is immutable: delete and re-create"))]
+    #[cfg_attr(feature = "kube", x_kube(
+        validation = Rule::new("self == oldSelf").message("localpart is immutable: delete and re-create")
+    ))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub localpart: Option<String>,
 
@@ -85,7 +92,7 @@ pub struct FederatedRoomSpec {
     /// MucService). At most 64 entries.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 64))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["name".into()])))]
     pub groups: Vec<GroupEntry>,
 
     /// Whether the room appears in the bookmarks of its members who connect directly, so that their clients join it
@@ -97,7 +104,7 @@ pub struct FederatedRoomSpec {
     /// HTTP endpoints that post messages to the room. They require spec.clients in the MucService. At most 16 entries.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["name".into()])))]
     pub webhooks: Vec<WebhookSpec>,
 
     /// The room's peerings with rooms on other sites. If unset, the room is not federated unless spec.rooms of a
@@ -165,7 +172,7 @@ pub struct RoomSettings {
     /// audience, set moderated and list only Moderator and Participant. If unset, the owners choose in their clients,
     /// and all roles are broadcast until they do.
     #[schemars(length(max = 3))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub presence_broadcast: Option<Vec<RoleSpec>>,
     /// Whether the room announces that a federated site is unreachable or back, and how many messages arrived late. If
@@ -242,7 +249,7 @@ pub struct AffiliationsSpec {
     /// The affiliations, with one entry for each user or domain. At most 500 entries.
     #[serde(default)]
     #[schemars(length(max = 500))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["jid".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["jid".into()])))]
     pub entries: Vec<AffiliationEntry>,
 }
 
@@ -278,10 +285,10 @@ pub enum AffiliationSpec {
 
 /// A room's peerings with rooms on other sites.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
-#[x_kube(validation = Rule::new(
+#[cfg_attr(feature = "kube", x_kube(validation = Rule::new(
     "self.required.all(r, self.downlinks.exists(d, d.peer == r) || \
      (has(self.uplink) && self.uplink.candidates.exists(c, c.peer == r)))"
-).message("each peer in required must also be in uplink.candidates or downlinks"))]
+).message("each peer in required must also be in uplink.candidates or downlinks")))]
 #[serde(rename_all = "camelCase")]
 pub struct FederationSpec {
     /// Consent to sharing the occupants' real JIDs with peers. Required for a semi-anonymous room. Real: peers receive
@@ -297,7 +304,7 @@ pub struct FederationSpec {
     /// entries.
     #[serde(default)]
     #[schemars(length(max = 64))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()])))]
     pub downlinks: Vec<DownlinkSpec>,
     /// On a hub: whether the room is offered to every site that follows it, including those that are paired later. A
     /// room with a password is not offered. Default false.
@@ -307,7 +314,7 @@ pub struct FederationSpec {
     /// appear in uplink or downlinks. At most 64 entries. Default: none.
     #[serde(default)]
     #[schemars(length(max = 64), inner(length(min = 1, max = 63), regex(pattern = OBJECT_NAME)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub required: Vec<String>,
     /// Which site decides whether remote users may enter a members-only room or send messages in a moderated one, and
     /// which role and affiliation they have. Listed (default): this room's affiliations apply as they do to local
@@ -360,7 +367,7 @@ pub struct UplinkSpec {
     /// that one is lost, and returns when a preferred one responds again. Each peer may appear only once, and its vouch
     /// must cover all users who may arrive through it.
     #[schemars(length(min = 1, max = 8))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()])))]
     pub candidates: Vec<CandidateSpec>,
     /// How long the current candidate may be unreachable before the room fails over to the next. Failover is immediate
     /// if the candidate has not responded yet or was joined only briefly. If this exceeds peeringGrace of the

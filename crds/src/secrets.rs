@@ -3,9 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use k8s_openapi::api::core::v1::Secret;
-
 use crate::build::digest;
+use crate::k8s::Secret;
 use crate::problem::{Findings, Reason, Resource};
 use crate::types::SecretKeyRef;
 

@@ -1,8 +1,6 @@
 //! The `MucService` resource: a chat service's domain, transport, limits and deployment.
 #![allow(clippy::struct_field_names, reason = "names match the YAML keys, and the derive copies the structs")]
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-use kube::{CustomResource, KubeSchema};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -10,14 +8,18 @@ use crate::clients::ClientsSpec;
 use crate::deprecated::LabelsSpec;
 pub use crate::deprecated::{ServiceDeletion, StatusDetail};
 use crate::files::FilesSpec;
+use crate::k8s::{KubeSchema, Time};
 use crate::status::MucServiceStatus;
 use crate::types::{DOMAIN, DurationText, OBJECT_NAME, SecretKeyRef};
 use crate::units;
 use crate::workload::{NetworkingSpec, PodTemplate, ResourcesSpec, StoreSpec, TlsSpec};
 
+#[cfg(not(feature = "kube"))]
+pub type MucService = crate::k8s::Object<MucServiceSpec, MucServiceStatus>;
+
 /// The desired state of the service: its domain, its users' domains and its connection to the XMPP network.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, CustomResource, KubeSchema)]
-#[kube(
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[cfg_attr(feature = "kube", derive(kube::CustomResource), kube(
     group = "warren.chat",
     version = "v1alpha1",
     kind = "MucService",
@@ -49,22 +51,24 @@ use crate::workload::{NetworkingSpec, PodTemplate, ResourcesSpec, StoreSpec, Tls
         json_path = r#".status.conditions[?(@.type=="Ready")].message"#
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
-)]
+))]
 #[cfg_attr(test, kube(cel))]
-#[x_kube(
+#[cfg_attr(feature = "kube", x_kube(
     validation = Rule::new(
         "!has(self.store) || !has(self.store.sqlite) || !has(self.replicas) || self.replicas <= 1"
     ).message("SQLite supports only one pod: set replicas: 1, or use store.postgres"),
     validation = Rule::new("has(self.transport) || has(self.clients)").message("set transport, clients or both"),
     validation = Rule::new("!has(self.clients) || self.clients.domain in self.homeDomains")
         .message("clients.domain must be one of homeDomains"),
-)]
+))]
 #[serde(rename_all = "camelCase")]
 pub struct MucServiceSpec {
     /// The domain of the rooms, whose addresses have the form localpart@domain. Must be in lower case, with
     /// internationalised labels as A-labels (xn--). Immutable: to change it, delete and re-create the service.
     #[schemars(length(min = 1, max = 253), regex(pattern = DOMAIN))]
-    #[x_kube(validation = Rule::new("self == oldSelf").message("domain is immutable: delete and re-create"))]
+    #[cfg_attr(feature = "kube", x_kube(
+        validation = Rule::new("self == oldSelf").message("domain is immutable: delete and re-create")
+    ))]
     pub domain: String,
 
     /// The site's name for the users of all sites, such as RV Aurora. At most 64 characters. Default: they see its domain.
@@ -74,7 +78,7 @@ pub struct MucServiceSpec {
 
     /// The domains of this site's own users. No FederationPeer may vouch for users of these domains. 1 to 64 entries.
     #[schemars(length(min = 1, max = 64), inner(length(min = 1, max = 253), regex(pattern = DOMAIN)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub home_domains: Vec<String>,
 
     /// How the service connects to the XMPP network. Set exactly one of component and s2s. Required unless clients is
@@ -118,7 +122,7 @@ pub struct MucServiceSpec {
     /// from their clients. At most 64 entries.
     #[serde(default)]
     #[schemars(length(max = 64), inner(length(min = 1, max = 1024)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub admins: Vec<String>,
 
     /// Contact addresses that the service publishes to clients and other servers (XEP-0157).
@@ -205,7 +209,7 @@ pub struct RecoverySpec {
     /// hub and standby always may. Other peers supply only their own users' messages. At most 256 entries.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 256), inner(length(min = 1, max = 253), regex(pattern = DOMAIN)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub trust: Vec<String>,
     /// The room domain of a lost hub that a hub with another name replaces.
     #[schemars(length(min = 1, max = 253), regex(pattern = DOMAIN))]
@@ -381,8 +385,10 @@ pub struct ArchiveSpec {
 /// How the service connects to the XMPP network. Exactly one field must be set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = Rule::new("has(self.component) != has(self.s2s)")
-    .message("set exactly one of component and s2s"))]
+#[cfg_attr(feature = "kube", x_kube(
+    validation = Rule::new("has(self.component) != has(self.s2s)")
+        .message("set exactly one of component and s2s")
+))]
 pub struct Transport {
     /// Component mode: the service connects to one XMPP server (XEP-0114), which routes its traffic to all other
     /// servers.
@@ -411,12 +417,12 @@ pub struct S2sSpec {
     /// (XEP-0220). Default: both.
     #[serde(default)]
     #[schemars(length(max = 2))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub mechanisms: Vec<Mechanism>,
     /// Domains with which the service exchanges no stanzas. At most 1000 entries.
     #[serde(default)]
     #[schemars(length(max = 1000), inner(length(min = 1, max = 253), regex(pattern = DOMAIN)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub blocked: Vec<String>,
     /// Networks, in CIDR notation, that the service never connects to when another server's DNS records point there. The
     /// endpoints of a FederationPeer are exempt. A list replaces the default, and an empty list denies nothing. Default: the

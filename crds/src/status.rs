@@ -2,13 +2,12 @@
 //! the current time or the pod that hosts a room. The operator therefore writes a status only when the object's state
 //! changes.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use kube::KubeSchema;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use warren_model::PeeringStatus;
 
 pub use crate::deprecated::{CertificateStatus, LinkStatus, Occupants, PeerError, PeerState, ShardCounts};
+use crate::k8s::{Condition, KubeSchema, Time};
 
 /// The observed state of a MucService.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -75,7 +74,7 @@ pub struct MucServiceStatus {
     /// paused.
     #[serde(default)]
     #[schemars(length(max = 16))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["type".into()])))]
     pub conditions: Vec<Condition>,
 }
 
@@ -195,7 +194,7 @@ pub struct FederationPeerStatus {
     /// The conditions Accepted, Programmed, Degraded and Ready. Paused is present while reconciliation is paused.
     #[serde(default)]
     #[schemars(length(max = 16))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["type".into()])))]
     pub conditions: Vec<Condition>,
 }
 
@@ -249,13 +248,13 @@ pub struct FederatedRoomStatus {
     /// attention come first. At most 128 entries.
     #[serde(default)]
     #[schemars(length(max = FederatedRoomStatus::MAX_PEERS))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()])))]
     pub peers: Vec<RoomPeer>,
     /// The conditions Accepted, Programmed, Hosted, Federated and Ready. Paused is present while reconciliation is
     /// paused.
     #[serde(default)]
     #[schemars(length(max = 16))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["type".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["type".into()])))]
     pub conditions: Vec<Condition>,
 }
 

@@ -3,11 +3,11 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use kube::KubeSchema;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 pub use crate::deprecated::LabelsSpec;
+use crate::k8s::KubeSchema;
 use crate::units;
 
 /// The pattern for a [`DOMAIN`] that may start with `*.`.

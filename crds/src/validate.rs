@@ -25,9 +25,9 @@ mod workload;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use warren_model::{PeerConfig, RoomConfig, ServiceConfig};
 
+use crate::k8s::ObjectMeta;
 use crate::peer::FederationPeer;
 use crate::problem::{Findings, Problem, Reason, Resource};
 use crate::room::FederatedRoom;

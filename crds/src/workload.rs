@@ -3,18 +3,20 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use kube::KubeSchema;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
+use crate::k8s::KubeSchema;
 use crate::types::{OBJECT_NAME, SecretKeyRef, labels};
 use crate::units;
 
 /// The database of a service. Exactly one field must be set.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
-#[x_kube(validation = Rule::new("has(self.sqlite) != has(self.postgres)")
-    .message("set exactly one of sqlite and postgres"))]
+#[cfg_attr(feature = "kube", x_kube(
+    validation = Rule::new("has(self.sqlite) != has(self.postgres)")
+        .message("set exactly one of sqlite and postgres")
+))]
 pub struct StoreSpec {
     /// An SQLite database on a persistent volume. It supports only one pod.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -102,7 +104,7 @@ pub struct PodTemplate {
     /// operator sets are refused. At most 32 entries.
     #[serde(default)]
     #[schemars(length(max = 32))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["name".into()])))]
     pub env: Vec<EnvVar>,
     /// Labels that a Kubernetes node must have to run the pods. At most 16 entries.
     #[serde(default)]
@@ -128,7 +130,7 @@ pub struct PodTemplate {
     /// Secrets in the same namespace that are used to pull the image. At most 8 entries.
     #[serde(default)]
     #[schemars(length(max = 8))]
-    #[x_kube(merge_strategy = ListMerge::Map(vec!["name".into()]))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["name".into()])))]
     pub image_pull_secrets: Vec<SecretName>,
     /// The name of the pods' PriorityClass.
     #[schemars(length(min = 1, max = 253), regex(pattern = OBJECT_NAME))]
@@ -356,7 +358,7 @@ pub struct WebServiceSpec {
     /// and of Alertmanager. At most 32 entries. Default: any source may connect.
     #[serde(default)]
     #[schemars(length(max = 32), inner(length(min = 1, max = 63), regex(pattern = OBJECT_NAME)))]
-    #[x_kube(merge_strategy = ListMerge::Set)]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub allowed_namespaces: Vec<String>,
 }
 

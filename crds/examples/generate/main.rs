@@ -1,4 +1,5 @@
-//! Writes the repository's generated files: `crds/yaml/*.yaml`, `docs/api.md`, and parts of the Helm charts.
+//! Writes the repository's generated files: `crds/yaml/*.yaml`, `docs/api.md`, the schemas of the manifest
+//! reader, and parts of the Helm charts.
 
 mod charts;
 mod values_schema;
@@ -16,6 +17,7 @@ fn main() -> Result<()> {
     for (name, text) in warren_crds::crd_files()? {
         fs::write(root.join("crds/yaml").join(name), text)?;
     }
+    fs::write(root.join("crds/src/manifests/field_schemas.json"), warren_crds::field_schemas_file()?)?;
     fs::write(root.join("docs/api.md"), warren_crds::reference())?;
     for (path, contents) in charts::stale_files(root)? {
         match contents {

@@ -1,19 +1,15 @@
 //! Extracts the objects of a document: dispatches on their kind, checks their metadata and deserialises them.
 
-use std::sync::LazyLock;
-
-use k8s_openapi::ByteString;
-use k8s_openapi::api::core::v1::Secret;
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
-use kube::CustomResourceExt;
 use serde::de::DeserializeOwned;
 
+use super::field_schema::SPECS;
 use super::node::{Entry, Location, Node, Value};
 use super::schema::{self, Fault};
+use crate::k8s::{ByteString, Secret};
 use crate::problem::{Reason, Resource};
 use crate::suggest::closest;
 use crate::validate::Declared;
-use crate::{FederatedRoom, FederationPeer, GROUP, MucService, VERSION};
+use crate::{GROUP, VERSION};
 
 /// The fields of `ObjectMeta`. Those that an API server populates are accepted and ignored, so that the output of
 /// `kubectl get -o yaml` can be used.
@@ -37,11 +33,8 @@ const METADATA_FIELDS: [&str; 15] = [
 const SECRET_FIELDS: [&str; 7] = ["apiVersion", "kind", "metadata", "type", "immutable", "data", "stringData"];
 /// The top-level fields of a custom resource. `status` is accepted and ignored.
 const ROOT_FIELDS: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
+/// In the order of [`SPECS`].
 const KINDS: [&str; 3] = ["MucService", "FederationPeer", "FederatedRoom"];
-
-/// The CustomResourceDefinitions of the three kinds, in the order of [`KINDS`].
-static DEFINITIONS: LazyLock<[CustomResourceDefinition; 3]> =
-    LazyLock::new(|| [MucService::crd(), FederationPeer::crd(), FederatedRoom::crd()]);
 
 /// Returns the items of a List, or else the document itself.
 pub(super) fn objects(document: Node) -> Vec<Node> {
@@ -92,9 +85,7 @@ pub(super) fn read(node: &Node, declared: &mut Declared) -> Vec<Fault> {
         (api, Some(at)) if api == warren_api => {
             check_unknown_fields(node, "", &ROOT_FIELDS, &mut faults);
             check_metadata(node, &mut faults);
-            if let Some(schema) = schema::of(&DEFINITIONS[at]) {
-                schema::check(schema, node, "spec", &mut faults);
-            }
+            schema::check_spec(&SPECS[at], node, &mut faults);
             if faults.is_empty() {
                 match at {
                     0 => deserialize_into(node, &resource, &mut declared.services, &mut faults),

@@ -3,21 +3,12 @@
 //! The check covers types, required and unknown fields, enums, bounds and list keys. It does not evaluate patterns or
 //! CEL rules, because `validate` has equivalent checks with better messages. `cel.rs` tests that the two agree.
 
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    CustomResourceDefinition, JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
-};
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
-
+use super::field_schema::FieldSchema;
 use super::node::{Location, Node, Value};
+use crate::k8s::Time;
 use crate::problem::Reason;
 use crate::suggest::closest;
 use crate::units;
-
-/// Whether the schema describes a deprecated field. Such fields are left out of "did you mean" hints and lists of valid
-/// fields.
-fn is_deprecated(schema: &JSONSchemaProps) -> bool {
-    schema.description.as_deref().is_some_and(|text| text.starts_with("Deprecated"))
-}
 
 /// A problem at one location in a document.
 #[derive(Debug)]
@@ -29,19 +20,12 @@ pub(super) struct Fault {
     pub(super) remedy: String,
 }
 
-/// The schema of a kind's only version.
-pub(super) fn of(crd: &CustomResourceDefinition) -> Option<&JSONSchemaProps> {
-    crd.spec.versions.first()?.schema.as_ref()?.open_api_v3_schema.as_ref()
-}
-
-/// Checks the top-level field `name` of a document, such as `spec`. `schema` is the schema of the whole document.
-pub(super) fn check(schema: &JSONSchemaProps, document: &Node, name: &str, faults: &mut Vec<Fault>) {
+/// Checks the `spec` of a document, which every kind requires.
+pub(super) fn check_spec(schema: &FieldSchema, document: &Node, faults: &mut Vec<Fault>) {
     let mut checker = SchemaChecker { faults };
-    let Some(property) = schema.properties.as_ref().and_then(|p| p.get(name)) else { return };
-    match document.entry(name) {
-        Some(entry) => checker.value(property, &entry.node, entry.location, name),
-        None if schema.required.iter().flatten().any(|r| r == name) => checker.missing(name, document.location),
-        None => {}
+    match document.entry("spec") {
+        Some(entry) => checker.value(schema, &entry.node, entry.location, "spec"),
+        None => checker.missing("spec", document.location),
     }
 }
 
@@ -62,8 +46,8 @@ impl SchemaChecker<'_> {
         self.invalid(location, field, "the field is missing", "it is required: add it");
     }
 
-    fn value(&mut self, schema: &JSONSchemaProps, node: &Node, location: Location, field: &str) {
-        if schema.x_kubernetes_int_or_string == Some(true) {
+    fn value(&mut self, schema: &FieldSchema, node: &Node, location: Location, field: &str) {
+        if schema.int_or_string == Some(true) {
             return self.int_or_string(schema, node, location, field);
         }
         let expected = match schema.type_.as_deref() {
@@ -107,7 +91,7 @@ impl SchemaChecker<'_> {
 
     /// Checks a duration or a quantity.
     #[expect(clippy::cast_precision_loss, reason = "bounds are small numbers")]
-    fn int_or_string(&mut self, schema: &JSONSchemaProps, node: &Node, location: Location, field: &str) {
+    fn int_or_string(&mut self, schema: &FieldSchema, node: &Node, location: Location, field: &str) {
         match (&node.value, schema.pattern.as_deref().unwrap_or_default()) {
             // Accept any integer as a duration here. `validate` later rejects every integer except 0, because it has no
             // unit.
@@ -142,11 +126,11 @@ impl SchemaChecker<'_> {
         }
     }
 
-    fn object(&mut self, schema: &JSONSchemaProps, node: &Node, location: Location, field: &str) {
+    fn object(&mut self, schema: &FieldSchema, node: &Node, location: Location, field: &str) {
         let Value::Map(entries) = &node.value else { return };
         let Some(properties) = &schema.properties else {
             // Without fixed properties, the object is either a string map or free-form.
-            if let Some(JSONSchemaPropsOrBool::Schema(each)) = &schema.additional_properties {
+            if let Some(each) = &schema.additional_properties {
                 for entry in entries {
                     self.value(each, &entry.node, entry.location, &format!("{field}.{}", entry.key));
                 }
@@ -159,7 +143,7 @@ impl SchemaChecker<'_> {
                 self.value(property, &entry.node, entry.location, &path);
             } else {
                 let names =
-                    || properties.iter().filter(|(_, field)| !is_deprecated(field)).map(|(name, _)| name.as_str());
+                    || properties.iter().filter(|(_, field)| !field.is_deprecated()).map(|(name, _)| name.as_str());
                 let remedy = match closest(&entry.key, names()) {
                     Some(suggestion) => format!("did you mean {suggestion:?}?"),
                     None => format!("valid fields of {field}: {}", names().collect::<Vec<_>>().join(", ")),
@@ -167,14 +151,14 @@ impl SchemaChecker<'_> {
                 self.fault(entry.location, &path, Reason::UnknownField, "there is no such field".to_owned(), remedy);
             }
         }
-        for required in schema.required.iter().flatten() {
+        for required in &schema.required {
             if node.entry(required).is_none() {
                 self.missing(&format!("{field}.{required}"), location);
             }
         }
     }
 
-    fn list(&mut self, schema: &JSONSchemaProps, items: &[Node], location: Location, field: &str) {
+    fn list(&mut self, schema: &FieldSchema, items: &[Node], location: Location, field: &str) {
         let (min, max) = (schema.min_items.unwrap_or(0), schema.max_items.unwrap_or(i64::MAX));
         let count = i64::try_from(items.len()).unwrap_or(i64::MAX);
         if count < min {
@@ -183,9 +167,9 @@ impl SchemaChecker<'_> {
         if count > max {
             self.invalid(location, field, format!("has {count} items"), format!("write at most {max}"));
         }
-        let Some(JSONSchemaPropsOrArray::Schema(item_schema)) = &schema.items else { return };
-        let keys = schema.x_kubernetes_list_map_keys.as_deref().unwrap_or_default();
-        let is_set = schema.x_kubernetes_list_type.as_deref() == Some("set");
+        let Some(item_schema) = &schema.items else { return };
+        let keys = &schema.list_map_keys;
+        let is_set = schema.list_type.as_deref() == Some("set");
         let mut seen: Vec<Vec<serde_json::Value>> = Vec::new();
         for (i, item) in items.iter().enumerate() {
             let path = format!("{field}[{i}]");
@@ -207,9 +191,9 @@ impl SchemaChecker<'_> {
         }
     }
 
-    fn text(&mut self, schema: &JSONSchemaProps, text: &str, location: Location, field: &str) {
+    fn text(&mut self, schema: &FieldSchema, text: &str, location: Location, field: &str) {
         if let Some(allowed) = &schema.enum_ {
-            let allowed: Vec<_> = allowed.iter().filter_map(|v| v.0.as_str()).collect();
+            let allowed: Vec<_> = allowed.iter().filter_map(serde_json::Value::as_str).collect();
             if !allowed.contains(&text) {
                 let remedy = match closest(text, allowed.iter().copied()) {
                     Some(suggestion) => format!("did you mean {suggestion:?}?"),
@@ -233,7 +217,7 @@ impl SchemaChecker<'_> {
         }
     }
 
-    fn range(&mut self, schema: &JSONSchemaProps, number: f64, location: Location, field: &str) {
+    fn range(&mut self, schema: &FieldSchema, number: f64, location: Location, field: &str) {
         let (min, max) = (schema.minimum.unwrap_or(f64::MIN), schema.maximum.unwrap_or(f64::MAX));
         if number < min || number > max {
             let remedy =

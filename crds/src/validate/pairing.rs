@@ -1,10 +1,10 @@
 //! Checks of `spec.auth.pairing` of a `FederationPeer`, and of the saved identity of a `MucService`.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use warren_model::{AuthMethod, Endpoint, Pairing, PairingPolicy, PairingRole, PeerStreams, SavedIdentity, UnixMs};
 use warren_pairing::{Identity, code_seed, pin};
 
 use super::{ValidationContext, name, namespace};
+use crate::k8s::Time;
 use crate::pairing::overlap;
 use crate::peer::{FederationPeer, FlavourSpec, PairingDeletionPolicy, PairingSpec, PeerAuth};
 use crate::problem::{Findings, Reason};

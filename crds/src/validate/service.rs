@@ -3,7 +3,6 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use warren_model::people::{MAX_NAME_CHARS, clean_name};
 use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset};
 
@@ -12,6 +11,7 @@ use super::common::{
     limits, networks, retention, unset,
 };
 use super::{Declared, ValidationContext, clients, deprecated, files, namespace, users, workload};
+use crate::k8s::Time;
 use crate::problem::{Findings, Reason};
 use crate::service::{
     ComponentSpec, ContactsSpec, Mechanism, MucService, MucServiceSpec, NamespacesFrom, RoomCreation, S2sSpec,

@@ -14,6 +14,10 @@ fn the_checked_in_yaml_is_current() {
         let checked_in = std::fs::read_to_string(&path).unwrap_or_default();
         assert!(checked_in == text, "{name} is stale: run `cargo run -p warren-crds --example generate`");
     }
+    assert!(
+        include_str!("../../src/manifests/field_schemas.json") == warren_crds::field_schemas_file().unwrap(),
+        "field_schemas.json is stale: run `cargo run -p warren-crds --example generate`"
+    );
     let page = include_str!("../../../docs/api.md");
     assert!(
         page == warren_crds::reference(),

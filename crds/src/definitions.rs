@@ -1,0 +1,53 @@
+//! The CustomResourceDefinitions, and the files that are generated from them.
+
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSON};
+use kube::CustomResourceExt;
+use serde_json::Value;
+
+use crate::manifests::field_schema::FieldSchema;
+use crate::{FederatedRoom, FederationPeer, MucService};
+
+/// Returns the CustomResourceDefinitions of the three kinds.
+pub fn crds() -> [CustomResourceDefinition; 3] {
+    [MucService::crd(), FederationPeer::crd(), FederatedRoom::crd()].map(|mut crd| {
+        let schemas =
+            crd.spec.versions.iter_mut().filter_map(|version| version.schema.as_mut()?.open_api_v3_schema.as_mut());
+        for status in schemas.filter_map(|schema| schema.properties.as_mut()?.get_mut("status")) {
+            status.default = Some(JSON(pending_status()));
+        }
+        crd
+    })
+}
+
+/// The default status of an object that no operator has reconciled yet.
+fn pending_status() -> Value {
+    serde_json::json!({"conditions": [{
+        "type": "Ready", "status": "Unknown", "reason": "Pending", "lastTransitionTime": "1970-01-01T00:00:00Z",
+        "message": "no operator has looked at it yet: is warren-operator running, and does it watch this namespace?",
+    }]})
+}
+
+/// Returns the name and contents of each generated file in `crds/yaml`.
+///
+/// # Errors
+/// Fails if a definition cannot be serialised as YAML. A test serialises all three, so this should not happen.
+pub fn crd_files() -> Result<Vec<(String, String)>, serde_saphyr::ser::Error> {
+    let file = |crd: &CustomResourceDefinition| {
+        let yaml = serde_saphyr::to_string(crd)?;
+        let note = "# Generated from crds/src by `cargo run -p warren-crds --example generate`. Do not edit.\n";
+        Ok((format!("{}.yaml", crd.spec.names.plural), format!("{note}{yaml}")))
+    };
+    crds().iter().map(file).collect()
+}
+
+/// Returns the contents of `src/manifests/field_schemas.json`.
+#[doc(hidden)]
+pub fn field_schemas_file() -> serde_json::Result<String> {
+    let mut schemas = Vec::new();
+    for crd in crds() {
+        let mut crd = serde_json::to_value(crd)?;
+        let spec = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].take();
+        schemas.push(serde_json::from_value::<FieldSchema>(spec)?);
+    }
+    Ok(serde_json::to_string_pretty(&schemas)? + "\n")
+}
