@@ -15,7 +15,6 @@ use warren_model::files::{FileChange, FileId, FileQuery};
 use warren_model::{LogKind, LogRow, Query, QueryResult, Row, Seq};
 use warren_xmpp::{Content, El, ns};
 
-pub(crate) use self::links::Offsets;
 use crate::io::{ReadId, Site};
 use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::{Message, Payload};
@@ -23,8 +22,9 @@ use crate::reader::Reader;
 use crate::room::Room;
 use crate::state::DecodedRow;
 
-/// A message with more files, or more links to them, has only plain links. This bounds its growth on output.
-pub(crate) const MAX_FILES: usize = 16;
+pub(crate) use self::links::Offsets;
+pub(crate) use warren_federation::wire::MAX_FILES;
+
 const MAX_LINKS: usize = 4 * MAX_FILES;
 
 const NOT_POSTED: FixedWording = FixedWording {

@@ -12,12 +12,14 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Affiliation, AffiliationRow, LogKind, LogRow, RoomConfig, Seq, UnixMs};
 use warren_xmpp::{Content, El, ns};
 
-pub use crate::feature::erased_users::ErasedUsers;
 use crate::feature::{Moderation, moderation_notice};
-pub use crate::federation::erasures::task::{SiteState, SiteStates, request_rows, stored_site_states};
-pub use crate::federation::listings::listing_removal;
 use crate::payload::{Message, Payload};
 use crate::store_tools::Author;
+
+pub use crate::feature::erased_users::ErasedUsers;
+pub use crate::federation::erasures::{request_rows, stored_site_states};
+pub use crate::federation::listings::listing_removal;
+pub use warren_federation::wire::{SiteState, SiteStates};
 
 /// The erasure of a user from one room.
 ///

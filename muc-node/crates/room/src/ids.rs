@@ -11,14 +11,12 @@
 //! that the old Warren release 83d0614 logged keep their short ids. Another release, 18bf57b, gave clients long ids for
 //! those same messages, so lookups accept both formats.
 
-use std::sync::LazyLock;
-
 use aes::Aes128;
 use aes::cipher::{BlockCipherDecrypt, BlockCipherEncrypt, KeyInit};
-use data_encoding::{Encoding, Specification};
 use hmac::{Hmac, Mac};
 use jid::BareJid;
-use sha2::{Digest, Sha256};
+use sha2::Sha256;
+use warren_federation::ids::{BASE32, BLOCK_CHARS, ROOM_HASH_CHARS, room_hash};
 use warren_model::config::OccupantIdSalt;
 use warren_model::{Affiliation, Epoch, LogRow, RoomRows, Secret, Seq};
 
@@ -27,22 +25,9 @@ use warren_model::{Affiliation, Epoch, LogRow, RoomRows, Secret, Seq};
 const POSITION_TAG: u32 = 0x5741_5252;
 /// Replaces [`POSITION_TAG`] in the ids that [`Keys::replica_id`] generates.
 const REPLICA_TAG: u32 = 0x5341_4944;
-/// The length of the encrypted block in base32.
-const BLOCK_CHARS: usize = 26;
-/// The length of the hash of the room's address in base32. Its 80 bits make it infeasible to find another address with
-/// the same hash.
-const ROOM_HASH_CHARS: usize = 16;
 /// The maximum length of the `id` attribute of an IQ between occupants. The room refuses to forward an IQ with a longer
 /// one.
 pub const MAX_FORWARDED_ID_BYTES: usize = 256;
-
-static BASE32: LazyLock<Encoding> = LazyLock::new(|| {
-    let mut spec = Specification::new();
-    spec.symbols.push_str("abcdefghijklmnopqrstuvwxyz234567");
-    // 26 characters hold 130 bits. Reject non-zero spare bits, so that each block has only one encoding.
-    spec.check_trailing_bits = true;
-    spec.encoding().unwrap_or(data_encoding::BASE32_NOPAD)
-});
 
 /// Identifies the author and the content of a message, without revealing either. See [`Keys::message_digest`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -84,33 +69,6 @@ fn mac(key: &Hmac<Sha256>, parts: &[&[u8]]) -> [u8; 32] {
         mac.update(part);
     }
     mac.finalize().into_bytes().into()
-}
-
-/// The hash of a room's address, which is the suffix of its long ids.
-fn room_hash(room: &BareJid) -> Box<str> {
-    BASE32.encode(&Sha256::digest(room.as_str())[..ROOM_HASH_CHARS * 5 / 8]).into()
-}
-
-/// Whether `room` may have issued this message id. An id in the long format must end with the hash of the address
-/// `room`. Any other id, such as one from other software, does not name its room and always passes.
-pub(crate) fn may_be_issued_by(id: &str, room: &BareJid) -> bool {
-    id.len() != BLOCK_CHARS + ROOM_HASH_CHARS || !is_base32(id) || id[BLOCK_CHARS..] == *room_hash(room)
-}
-
-fn is_base32(text: &str) -> bool {
-    text.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'2'..=b'7'))
-}
-
-/// Converts a message id from the short format to the long one, by appending the hash of the address `room`. Returns
-/// `None` if `id` is not in the short format.
-pub(crate) fn long_form(id: &str, room: &BareJid) -> Option<Box<str>> {
-    (id.len() == BLOCK_CHARS && is_base32(id)).then(|| [id, &room_hash(room)].concat().into())
-}
-
-/// Converts a message id from the long format to the short one, by removing the hash of the room's address. Returns
-/// `None` if `id` is not in the long format.
-pub(crate) fn short_form(id: &str) -> Option<&str> {
-    (id.len() == BLOCK_CHARS + ROOM_HASH_CHARS && is_base32(id)).then(|| &id[..BLOCK_CHARS])
 }
 
 impl Keys {
@@ -294,6 +252,7 @@ impl Keys {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use warren_federation::ids::{long_form, may_be_issued_by, short_form};
 
     fn room() -> BareJid {
         "rabbithole@rooms.wonderland.lit".parse().unwrap()

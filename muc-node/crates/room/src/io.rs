@@ -1,108 +1,19 @@
 //! The inputs and the effects of a room.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jid::{BareJid, Jid};
-use warren_model::config::ServiceTimers;
+use jid::BareJid;
+use warren_federation::health::PeeringEvent;
 use warren_model::notification::PushRequest;
-use warren_model::people::People;
-use warren_model::recovery::{Recovery, RoomProgress};
-use warren_model::{
-    Ban, Blocklists, FilesConfig, GUEST_PREFIX, Generation, Group, Groups, PeerConfig, Query, QueryResult, Retention,
-    RoomConfig, RoomCreation, Row, Secret, Seq, ServiceBans, ServiceLimits, Staff, UnixMs,
-};
+use warren_model::recovery::RoomProgress;
+use warren_model::{Generation, Query, QueryResult, RoomConfig, Row, Seq, UnixMs};
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::{LinkActivity, Output, PathState};
 
-use crate::federation::PeeringEvent;
-
-/// The site-wide configuration that rooms need. All rooms share one instance, which is replaced on every change.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Site {
-    /// The domain of the rooms.
-    pub domain: Box<str>,
-    /// The domains of the site's own users. Other sites may not relay stanzas on behalf of these users.
-    pub home_domains: BTreeSet<Box<str>>,
-    /// The other sites that may share rooms with this one, keyed by the domain of their room service.
-    pub peers: BTreeMap<Box<str>, PeerConfig>,
-    /// Timeouts and grace periods.
-    pub timers: ServiceTimers,
-    /// Rate and size limits.
-    pub limits: ServiceLimits,
-    /// Which users may create a room by joining an unused address.
-    pub room_creation: RoomCreation,
-    /// How long user-created rooms keep their messages, and how many. `None` while the site has no MucService.
-    pub retention: Option<Retention>,
-    /// Whether user-created rooms have their archive disabled.
-    pub archive_disabled: bool,
-    /// The service's administrators and contact addresses.
-    pub staff: Staff,
-    /// The end of the announced maintenance window, if there is one.
-    pub maintenance_until: Option<UnixMs>,
-    /// The users and domains that are banned from all rooms.
-    pub bans: ServiceBans,
-    /// The domain of the site's direct users, if it has any.
-    pub direct_domain: Option<Box<str>>,
-    /// Whether the site sends push notifications to its direct users.
-    pub has_push: bool,
-    /// The groups of the direct users. While this is `None`, rooms keep the affiliations that groups have granted.
-    pub groups: Option<Arc<Groups>>,
-    /// The addresses that the direct users block. `None` until the node has read them.
-    pub blocklists: Option<Arc<Blocklists>>,
-    /// The names and the people of this site and of the others in its fleet.
-    pub people: Arc<People>,
-    /// The limits for files and their base URL, if the site stores any.
-    pub files: Option<FilesConfig>,
-    /// The key with which a room recognises the uploader of a file.
-    pub file_key: Secret,
-    /// Whether a room may move to a node that would store an overtaking message a second time, and ignore files.
-    pub has_older_nodes: bool,
-    /// The last trusted time, while deletion by age is paused after a jump of the clock.
-    pub expiry_paused_at: Option<UnixMs>,
-    /// The open recovery from the peers.
-    pub recovery: Option<Recovery>,
-}
-
-impl Site {
-    /// The time at which to measure an age that deletes something, if the wall clock shows `now`.
-    pub fn expiry_time(&self, now: UnixMs) -> UnixMs {
-        self.expiry_paused_at.map_or(now, |paused_at| paused_at.min(now))
-    }
-
-    /// Whether `user` is a guest of this site. Guests have addresses in a home domain, but not the rights of its users.
-    pub(crate) fn is_guest(&self, user: &Jid) -> bool {
-        user.as_str().starts_with(GUEST_PREFIX) && self.direct_domain.as_deref() == Some(user.domain().as_str())
-    }
-
-    /// The service administrators, by address and by group.
-    pub(crate) fn admins(&self) -> impl Iterator<Item = &BareJid> {
-        self.staff.admins.iter().chain(self.groups.iter().flat_map(|groups| groups.members(&Group::Admins)))
-    }
-
-    /// Whether `user` is a service administrator.
-    pub fn is_admin(&self, user: &BareJid) -> bool {
-        self.staff.admins.contains(user)
-            || self.groups.as_ref().is_some_and(|groups| groups.members(&Group::Admins).contains(user))
-    }
-
-    /// Whether `user` is a direct user other than a guest.
-    pub(crate) fn is_account(&self, user: &Jid) -> bool {
-        self.direct_domain.as_deref() == Some(user.domain().as_str()) && !self.is_guest(user)
-    }
-
-    /// Whether `user` is one of the site's own users.
-    pub fn is_home_user(&self, user: &Jid) -> bool {
-        self.home_domains.contains(user.domain().as_str()) && !self.is_guest(user)
-    }
-
-    /// The service-wide ban of a user whose address this site has authenticated. The service's administrators are
-    /// exempt.
-    pub(crate) fn ban_of_local_user(&self, user: &Jid) -> Option<&Ban> {
-        self.bans.covering(user).filter(|_| !self.is_admin(&user.to_bare()))
-    }
-}
+pub use warren_federation::records::ReadId;
+pub use warren_federation::site::Site;
 
 /// An event that a room handles.
 #[derive(Clone, Debug)]
@@ -173,10 +84,6 @@ pub enum Input {
     /// The room's FederatedRoom was deleted with `deletionPolicy: Destroy` (XEP-0045 10.9).
     Destroy,
 }
-
-/// Identifies one of a room's outstanding store reads.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub struct ReadId(pub u64);
 
 /// Why a room was deleted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -14,18 +14,21 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use jid::{BareJid, Jid};
+use warren_federation::wire::range_of;
 use warren_model::{LogKind, LogRow};
 use warren_xmpp::{Content, ns};
 
-pub(crate) use self::names::NameIndex;
 use self::resolve::Resolver;
 use self::text::Form;
+
 use crate::feature::notify::percent_decode;
 use crate::feature::{retract, urgent};
 use crate::payload::{Mention, Message, Payload};
 use crate::state::{RoomView, mention_key};
 
-pub(crate) const MAX_MENTIONS: usize = 100;
+pub(crate) use self::names::NameIndex;
+pub(crate) use warren_federation::wire::MAX_MENTIONS;
+
 /// A user with a longer address cannot be mentioned. This bounds the growth of a message on output.
 const MAX_ADDRESS_BYTES: usize = 256;
 /// Only this many characters of a message are searched for names and included in a notification.
@@ -184,7 +187,7 @@ fn references(content: &Content) -> impl Iterator<Item = (Jid, Range<usize>)> {
     references.take(MAX_MENTIONS).filter_map(|child| {
         let uri = child.attr("uri")?;
         let jid = Jid::new(&percent_decode(uri.strip_prefix("xmpp:")?.split('?').next()?)?).ok()?;
-        Some((jid, wire::range_of(&child)))
+        Some((jid, range_of(&child)))
     })
 }
 
@@ -207,20 +210,5 @@ fn mark_repeated(view: RoomView<'_>, author: &BareJid, id: &str, mentions: &mut 
                 });
             }
         }
-    }
-}
-
-impl Mention {
-    pub(crate) fn is_of(&self, user: &BareJid) -> bool {
-        self.all || self.names(user)
-    }
-
-    pub(crate) fn names(&self, user: &BareJid) -> bool {
-        self.user.as_ref() == Some(user)
-    }
-
-    fn supersedes(&self, other: &Self) -> bool {
-        self.range.start < other.range.end && other.range.start < self.range.end
-            || self.range == other.range && self.user == other.user && self.by_address == other.by_address
     }
 }

@@ -8,6 +8,8 @@ use serde_bytes::ByteBuf;
 use warren_model::files::FileId;
 use warren_model::{Affiliation, Role, UnixMs};
 
+pub use warren_federation::wire::Mention;
+
 /// The payload of a room log row. The comment on each variant names the values of the row's `kind` column that use it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Payload {
@@ -82,26 +84,6 @@ pub struct Message {
     /// empty if `content` has no `@`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mentions: Option<Vec<Mention>>,
-}
-
-/// A name in a message, and the account that it means.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Mention {
-    /// `None` if the name is ambiguous, its user cannot read the room, or another site withholds the address. The name
-    /// must then not match a namesake.
-    pub user: Option<jid::BareJid>,
-    /// The name's code points in the body. Empty for a reference without a position.
-    pub range: std::ops::Range<usize>,
-    /// The author gave an address or a user name instead of a nick.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub by_address: bool,
-    /// The message is a correction, and an earlier version has already mentioned the user.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub repeated: bool,
-    /// The name is `@all`, and means every reader. `user` is then `None`.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub all: bool,
 }
 
 /// A session joined.

@@ -3,7 +3,7 @@
 use jid::BareJid;
 use warren_xmpp::{Content, El, Head, MessageType, Stanza, ns};
 
-use crate::Site;
+use crate::io::Site;
 
 /// A room that this site holds for a recovering peer.
 #[derive(Clone, Debug, PartialEq, Eq)]

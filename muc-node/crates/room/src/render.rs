@@ -1,8 +1,6 @@
 //! Renders room log rows and occupants as stanzas for users. Live delivery, the response to a join and resends after an
 //! outage share this code, so that their output cannot differ.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use jid::Jid;
 use smallvec::SmallVec;
@@ -16,8 +14,7 @@ use crate::payload::{Cause, HistoryLimits, Leave, Message, NickChange, Payload};
 use crate::state::{DecodedRow, Occupant, Occupants, RoomInfo, RoomView};
 use crate::{attachment, mention, notice};
 
-/// A message that is delivered more than this long after it was sent gets a `<delay/>` (XEP-0203).
-pub(crate) const DELAY_THRESHOLD: Duration = Duration::from_secs(10);
+pub(crate) use warren_federation::clock::DELAY_THRESHOLD;
 
 /// The size at which [`StanzaChunks`] starts a new chunk.
 const CHUNK_BYTES: usize = 16 << 10;

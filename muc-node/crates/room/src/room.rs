@@ -9,6 +9,8 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use smallvec::SmallVec;
+use warren_federation::health::PeeringHealth;
+use warren_federation::sharing::shares::Shares;
 use warren_model::archive_order::ArchiveOrder;
 use warren_model::{
     Affiliation, Direction, Epoch, Generation, LogKind, Now, PeeringStatus, Role, RoomConfig, RoomId, RoomRows, Seq,
@@ -22,8 +24,7 @@ use crate::feature::{
     self, FeatureState, Incoming, activity, affiliation, archive, blocking, change_notices, config, create, destroy,
     grace, groups, pending_joins, retract, service_ban, service_settings,
 };
-use crate::federation::sharing::{Shares, all_sites};
-use crate::federation::{Federation, FederationState, PeerFeatures, PeeringHealth, Topology};
+use crate::federation::{Federation, FederationState, PeerFeatures, Topology};
 use crate::ids::Keys;
 use crate::io::{Deletion, Effect, Input, Site};
 use crate::load::{NewRoom, stored_config};
@@ -342,7 +343,7 @@ impl Room {
             .flat_map(|occupant| occupant.sessions.iter().map(|session| session.jid.domain().as_str()))
             .chain(self.federation.peers().map(|peer| peer.domain().as_str()))
             .chain(self.peer_features.offers.domains())
-            .chain(all_sites::destination(&self.info))
+            .chain(self.info.policy().destination())
             .chain(self.info.standby().map(|standby| standby.domain().as_str()))
     }
 

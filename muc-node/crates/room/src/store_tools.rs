@@ -15,10 +15,8 @@ use crate::payload::{Message, Payload};
 pub use crate::confusables::{is_visible as is_visible_nick, skeletons as nick_skeletons};
 pub use crate::feature::archive::open_archive_queries;
 pub use crate::feature::settings::set as set_field;
-/// A hash of a message's content. A room compares it, together with the message's id, to recognise a message that a
-/// federated room sends again.
 pub use crate::federation::digest;
-pub use crate::federation::stored_copy;
+pub use warren_federation::sharing::stored_copy;
 
 /// Removes the elements that only a room may add to a message.
 pub fn sanitized(content: &Content) -> Content {

@@ -6,7 +6,7 @@ use warren_model::rows::Tombstone;
 use warren_model::{Query, RoomRows, WriteId};
 use warren_room::command::Error;
 use warren_room::tombstone::refuse_join;
-use warren_room::{HISTORY_WINDOW, Input, NewRoom, ReadId, Room, copy};
+use warren_room::{HISTORY_WINDOW, Input, NewRoom, ReadId, Room};
 
 use crate::host::barrier::Entry;
 use crate::host::hosted::{Cx, HostedRoom, RETRY_DELAY, State};
@@ -93,7 +93,7 @@ impl HostedRoom {
         self.dedup.clear_stored();
         while let Some(item) = self.parked.pop() {
             if let (Some(tombstone), Some(stanza)) = (&self.tombstone, item.stanza())
-                && let Some(response) = copy::response_from_tombstone(tombstone, stanza, &cx.shared.site)
+                && let Some(response) = warren_room::response_from_tombstone(tombstone, stanza, &cx.shared.site)
             {
                 refuse::finish(&item, Some(response), cx.out);
                 continue;

@@ -13,8 +13,7 @@ use crate::payload::{Cause, Leave};
 use crate::room::Room;
 use crate::state::{Affiliations, Nick, Occupant, Occupants, Refusal, RoomInfo};
 
-/// The memory limit of a room's affiliation list. It fits 10,000 members with reserved nicks in any script.
-pub(crate) const MAX_AFFILIATION_BYTES: usize = 4 << 20;
+pub(crate) use warren_federation::sharing::terms::MAX_AFFILIATION_BYTES;
 
 pub(super) const AFFILIATIONS_FULL: Refusal = (
     ErrorType::Wait,
@@ -33,7 +32,7 @@ pub(super) fn may_set_affiliation(
     if actor.affiliation < Affiliation::Admin {
         return Err(FORBIDDEN);
     }
-    if all_sites::destination(info).is_some()
+    if info.policy().destination().is_some()
         && (value != Affiliation::Outcast || affiliations.listed(user) >= Affiliation::Admin)
     {
         return Err((ErrorType::Wait, Condition::RecipientUnavailable, all_sites::IS_MOVING));
@@ -145,7 +144,7 @@ pub(crate) fn set(
 }
 
 /// The local occupants whom `site` appoints or dismisses as service administrators, with their present affiliations.
-pub(crate) fn of_changing_admins(room: &Room, site: &crate::Site) -> Vec<(Nick, Affiliation)> {
+pub(crate) fn of_changing_admins(room: &Room, site: &crate::io::Site) -> Vec<(Nick, Affiliation)> {
     let old = room.info.site();
     if old.admins().eq(site.admins()) {
         return Vec::new();

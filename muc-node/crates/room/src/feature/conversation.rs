@@ -11,14 +11,14 @@ use warren_model::{Affiliation, Anonymity, LogKind, Now, PrivateMessages, Role, 
 use warren_xmpp::{Condition, Content, El, ErrorType, Head, MessageType, PresenceType, Stanza, ns};
 
 use super::{Feature, Incoming, create, is_transient_message, message, repeats, retract, subject, urgent};
-pub use crate::federation::conversation::CopyState;
-pub use crate::federation::conversation::gate::{Arrival, Verdict};
-pub use crate::federation::conversation::resend::message_to_resend;
-use crate::federation::conversation::route::creating_neighbour;
-pub use crate::federation::conversation::route::{is_between_copies, refusal_without_copy};
+use crate::federation::conversation::creating_neighbour;
 use crate::io::Site;
 use crate::room::Room;
 use crate::state::{Nick, RoomView};
+
+pub use crate::federation::conversation::{
+    Arrival, CopyState, Verdict, is_between_copies, message_to_resend, refusal_without_copy,
+};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 

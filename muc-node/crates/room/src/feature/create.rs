@@ -5,12 +5,13 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::sharing::copy;
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, History, Now, OwnersConfig, RoomConfig, RoomCreation, UserCreated};
 use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
 use super::{Incoming, config, conversation, destroy, service_ban};
-use crate::federation::sharing::{all_sites, copy};
+use crate::federation::sharing::all_sites;
 use crate::federation::{holding, on_demand};
 use crate::io::{Deletion, Site};
 use crate::room::Room;
@@ -46,8 +47,8 @@ pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'
         return Err("there is no such room".into());
     };
     let room = to.to_bare();
-    if on_demand::split_on_demand_name(&room, site).is_some() {
-        let upstream = on_demand::on_demand_upstream(&room, site)
+    if copy::split_on_demand_name(&room, site).is_some() {
+        let upstream = copy::on_demand_upstream(&room, site)
             .ok_or("this name refers to a room on another site, but no such room exists")?;
         on_demand::check_upstream_access(from, &upstream, site)?;
     }
@@ -91,7 +92,7 @@ pub fn user_created_config(room: &BareJid, user: BareJid, site: &Site, now: Now)
         archive_disabled: site.archive_disabled,
         ..RoomConfig::default()
     };
-    match on_demand::on_demand_upstream(room, site) {
+    match copy::on_demand_upstream(room, site) {
         Some(upstream) => on_demand::on_demand_config(upstream, config),
         None => config,
     }

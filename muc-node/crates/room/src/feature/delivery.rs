@@ -4,6 +4,8 @@
 use std::sync::Arc;
 
 use jid::Jid;
+use warren_federation::status::report::Report;
+use warren_federation::status::signal::{is_valid_id, item_id};
 use warren_xmpp::adhoc::{Step, command_element, next_step};
 use warren_xmpp::form::{FieldExt, FieldType, Table, field, form, non_blank_value};
 use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, Head, IqType, MessageType, StanzaWriter, ns};
@@ -12,8 +14,6 @@ use super::{Feature, Incoming, archive};
 use crate::attachment;
 use crate::command::{Error, Response};
 use crate::federation::status::MAX_WATCHES_PER_CLIENT;
-use crate::federation::status::report::Report;
-use crate::federation::status::signal::{is_valid_id, item_id};
 use crate::payload::Payload;
 use crate::room::Room;
 use crate::state::{DecodedRow, Outbox, RoomInfo};

@@ -5,11 +5,12 @@
 //! the same way. The peer room sees the requester's occupant JID as the sender.
 
 use jid::Jid;
+use warren_federation::wire::peer_occupant_jid;
 use warren_xmpp::{Condition, Content, ErrorType, Kind, Stanza, StanzaError, StanzaWriter, error, ns};
 
 use super::blocking::{self, Blocked};
 use super::{Feature, Incoming};
-use crate::federation::{FederationState, peer_occupant_jid};
+use crate::federation::FederationState;
 use crate::room::Room;
 use crate::state::{Home, Nick, Occupant, Occupants, Outbox, RoomInfo};
 

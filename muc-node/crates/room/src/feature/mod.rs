@@ -81,7 +81,6 @@ pub use disco::{conference_info, disco_node};
 pub use iq::non_occupant_error;
 pub(crate) use message::sanitize_message;
 pub use moderate::{Moderation, moderation_notice};
-pub(crate) use private::NOT_ALLOWED as NO_PRIVATE_MESSAGES;
 pub(crate) use subject::is_subject as subject_only;
 pub use transient::is_transient_message;
 

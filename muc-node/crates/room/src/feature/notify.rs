@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::policy::peers_for_user;
 use warren_model::conversation::is_conversation;
 use warren_model::gcra::{Gcra, Keyed, Rate};
 use warren_model::{Affiliation, AffiliationRow, Notify, Now};
@@ -15,7 +16,7 @@ use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
 
 use super::pending_joins::PendingJoins;
 use super::{activity, archive, members, urgent};
-use crate::federation::{FederationState, Topology, peers_for_user};
+use crate::federation::{FederationState, Topology};
 use crate::io::Effect;
 use crate::payload::{Mention, Message, Payload};
 use crate::render::DELAY_THRESHOLD;
@@ -172,7 +173,7 @@ fn everyone(view: RoomView<'_>) -> impl Iterator<Item = &BareJid> {
 fn is_in_everyone(info: &RoomInfo, row: &AffiliationRow) -> bool {
     info.site().direct_domain.as_deref() != Some(row.jid.domain().as_str())
         && accepts_notifications(info, row)
-        && (row.nick.is_some() || row.last_nick.is_some() || peers_for_user(info, &row.jid).next().is_none())
+        && (row.nick.is_some() || row.last_nick.is_some() || peers_for_user(info.policy(), &row.jid).next().is_none())
 }
 
 /// Whether a user is absent, and could read the room's messages in the archive.
@@ -220,7 +221,7 @@ fn user_to_notify<'a>(view: RoomView<'a>, mention: &Mention) -> Option<&'a BareJ
     let is_copy = view.info.shares().source().is_some();
     let is_notified_elsewhere = row.nick.is_none()
         && row.last_nick.is_none()
-        && peers_for_user(view.info, &row.jid).any(|peer| !mention.by_address || is_copy || peer.offers_rooms);
+        && peers_for_user(view.info.policy(), &row.jid).any(|peer| !mention.by_address || is_copy || peer.offers_rooms);
     (!mention.repeated && !is_notified_elsewhere && accepts_notifications(view.info, row)).then_some(&row.jid)
 }
 

@@ -4,12 +4,12 @@
 //! the forwarded id encodes the requester, so the room keeps no table of pending requests.
 
 use jid::{BareJid, Jid};
+use warren_federation::sharing::copy::on_demand_upstream;
 use warren_model::{Affiliation, RoomConfig};
 use warren_xmpp::{ChildRef, Condition, El, ErrorType, IqType, MessageType, Stanza, StanzaType, StanzaWriter, ns};
 
 use super::admin::{self, Actor, Change};
 use super::{Feature, Incoming, affiliation, invite, refuse_unhandled, settings};
-use crate::federation::on_demand::on_demand_upstream;
 use crate::room::Room;
 use crate::state::{Affiliations, Occupants, Refusal, RoomInfo, RoomView};
 
@@ -115,7 +115,8 @@ fn needs_source(view: RoomView<'_>, incoming: &Incoming<'_>, payload: &ChildRef<
                     None => false,
                     // The ban of a domain exempts its members, and only the source knows them all.
                     Some("outcast") => !can_queue || user.is_some_and(|user| affiliation::is_domain_entry(&user)),
-                    Some(_) => !user.is_some_and(|user| shares.has_site_ban(&user, view.affiliations)),
+                    Some(_) => !user
+                        .is_some_and(|user| crate::federation::sharing::has_site_ban(shares, &user, view.affiliations)),
                 }
             })
         }
@@ -212,7 +213,9 @@ pub(super) fn may_change(
                 )
             } else if rank == Affiliation::Admin && *value == Affiliation::Outcast {
                 refuse("an admin cannot be banned from another site: make this person a member first")
-            } else if info.shares().has_site_ban(user, affiliations) && !info.site().is_admin(&actor.user) {
+            } else if crate::federation::sharing::has_site_ban(info.shares(), user, affiliations)
+                && !info.site().is_admin(&actor.user)
+            {
                 refuse("this person is banned by the administrator of your site, who alone can change that")
             } else {
                 Ok(())

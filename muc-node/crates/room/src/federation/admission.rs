@@ -2,15 +2,15 @@
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
+use warren_federation::health::PeeringEvent;
+use warren_federation::reason::JoinRefusal;
+use warren_federation::wire::{self, BanSignal, Privileges, peer_occupant_jid};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Role};
 use warren_xmpp::{Condition, PresenceType, StanzaWriter, ns};
 
-use super::downstream::peer_occupant_jid;
-use super::policy::Policy;
-use super::remote_bans::BanSignal;
-use super::wire::{self, Privileges};
-use super::{Federation, JoinRefusal, PeeringEvent, Sender, render};
+use super::sender::Sender;
+use super::{Federation, render};
 use crate::feature::{leave, role};
 use crate::io::Effect;
 use crate::payload::{Cause, Leave};
@@ -125,12 +125,12 @@ pub(super) fn remote_privileges(
     claimed: Privileges,
 ) -> Result<Privileges, Cause> {
     let affiliation = view.affiliations.listed_unless_banned(&user.to_bare(), view.info);
-    if view.info.shares().delegation().is_some_and(|it| !view.info.follows(peer) && it.bans(&user.to_bare())) {
+    if view.info.shares().delegation().is_some_and(|it| !view.info.policy().follows(peer) && it.bans(&user.to_bare())) {
         return Err(Cause::Banned);
     }
     // A copy's source enforces its own bans. Its backlog may contain messages from before such a ban.
     let is_peers_own_ban = || {
-        view.info.follows(peer)
+        view.info.policy().follows(peer)
             && view.info.site().bans.covering(user).is_none()
             && view.affiliations.entry_for(&user.to_bare()).is_some_and(|row| row.managed)
     };
@@ -162,7 +162,7 @@ pub(super) fn admits_any_user_of(info: &RoomInfo, affiliations: &Affiliations, p
         // The copies stay connected after a member has been erased, in order to confirm that.
         || is_conversation(info.jid())
         || affiliations.iter().any(|row| {
-            row.value >= Affiliation::Member && Policy::of(info).may_vouch_in(peer, row.jid.domain().as_str())
+            row.value >= Affiliation::Member && info.policy().may_vouch_in(peer, row.jid.domain().as_str())
         })
 }
 

@@ -3,13 +3,13 @@
 use std::borrow::Cow;
 
 use jid::{BareJid, Jid};
+use warren_federation::peering::Event;
+use warren_federation::wire::Extensions;
 use warren_model::files::{FileChange, FileId};
 use warren_model::{LogKind, PeeringState, Row};
 use warren_xmpp::{Content, El};
 
 use super::Federation;
-use super::extensions::Extensions;
-use super::peering::Event;
 use super::topology::Topology;
 use crate::attachment;
 use crate::io::Site;

@@ -1,10 +1,10 @@
 //! Marks a room that has work pending for another site, or an urgent notification. A node loads such a room after a
 //! restart or a takeover, even if it has no occupants.
 
+use warren_federation::wire::Announcement;
 use warren_model::{RecordRow, Row};
 
 use super::Federation;
-use super::announcements::Announcement;
 
 pub(super) fn row() -> Row {
     Row::Record(RecordRow { key: RecordRow::AWAKE.into(), body: Vec::new() })

@@ -6,80 +6,15 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{PeerTimers, UnixMs};
-use warren_xmpp::{ChildRef, El, ns};
+use warren_federation::clock::{ClockSignal, PeerClock};
+use warren_federation::wire::{self, Fmuc};
+use warren_model::UnixMs;
+use warren_xmpp::{El, ns};
 
-use super::Sender;
-use super::wire::{self, Fmuc};
-use crate::render::DELAY_THRESHOLD;
+use super::sender::Sender;
 
-/// A smaller offset counts as none.
-const MIN_OFFSET_MS: u64 = 2000;
-/// A timestamp that deviates by more than this, beyond the link's delay, starts a measurement.
-const TOLERANCE: Duration = Duration::from_secs(5);
 /// The shortest interval between two measurements, in multiples of `ackTimeout`.
 const MIN_INTERVAL_TIMEOUTS: u32 = 3;
-/// The interval at which a known offset is measured again, in multiples of `ackTimeout`.
-const REPEAT_INTERVAL_TIMEOUTS: u32 = 30;
-
-/// A parsed `<clock/>` element.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct ClockSignal {
-    time: UnixMs,
-    /// The receiver's time in the stanza to which this one responds.
-    echo: Option<UnixMs>,
-    is_last: bool,
-}
-
-impl ClockSignal {
-    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
-        let time = |name| element.attr(name)?.parse::<UnixMs>().ok();
-        let is_last = element.attr("last").is_some_and(|value| value == "true");
-        Some(Self { time: time("t")?, echo: time("echo"), is_last })
-    }
-}
-
-/// What this room knows about one peer's clock.
-#[derive(Clone, Copy, Debug, Default)]
-pub(super) struct PeerClock {
-    offset_ms: i64,
-    signalled_at: Option<Duration>,
-}
-
-impl PeerClock {
-    /// How far the peer's clock is ahead.
-    pub(super) fn offset_ms(self) -> i64 {
-        self.offset_ms
-    }
-
-    /// When to check whether the clock has been corrected.
-    pub(super) fn deadline(self, timers: PeerTimers) -> Option<Duration> {
-        let since = self.signalled_at.unwrap_or_default();
-        (self.offset_ms != 0).then_some(since + timers.ack_timeout * REPEAT_INTERVAL_TIMEOUTS)
-    }
-
-    fn to_local(self, time: UnixMs) -> UnixMs {
-        UnixMs(time.0.saturating_add_signed(-self.offset_ms))
-    }
-
-    /// Whether the known offset and an ordinary delay explain the peer's time in a new stanza.
-    fn explains(self, time: UnixMs, timers: PeerTimers, now: UnixMs) -> bool {
-        let time = self.to_local(time);
-        time.since(now) <= TOLERANCE && now.since(time) <= timers.ack_timeout.max(DELAY_THRESHOLD)
-    }
-
-    /// Records that the peer's clock showed `time` between the local times `sent` and `now`. The result is the smallest
-    /// offset that fits, so a delay is never mistaken for an offset.
-    fn measure(&mut self, sent: UnixMs, time: UnixMs, now: UnixMs, timers: PeerTimers) {
-        let lowest = time.0.cast_signed() - now.0.cast_signed();
-        let highest = time.0.cast_signed() - sent.0.cast_signed();
-        let adds_nothing = now.since(sent) > timers.ack_timeout && (lowest..=highest).contains(&self.offset_ms);
-        if sent <= now && !adds_nothing {
-            let offset = 0_i64.clamp(lowest, highest);
-            self.offset_ms = if offset.unsigned_abs() < MIN_OFFSET_MS { 0 } else { offset };
-        }
-    }
-}
 
 impl Sender<'_> {
     /// Checks the time in the peer's join, or in its response to a join.

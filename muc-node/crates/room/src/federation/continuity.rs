@@ -10,14 +10,16 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::gap::{Gap, GapCause, GapDirection};
+use warren_federation::records::Record;
+use warren_federation::wire::Resumed;
 use warren_model::{RecordRow, UnixMs};
 
-use super::control::Resumed;
-use super::gap::{Gap, GapCause, GapDirection};
+use super::Federation;
 use super::lineage::Located;
-use super::records::Record;
+use super::sender::Sender;
+use super::state::FederationState;
 use super::topology::Topology;
-use super::{Federation, FederationState, Sender};
 use crate::payload::Payload;
 use crate::state::DecodedRow;
 

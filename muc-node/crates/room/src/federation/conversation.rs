@@ -3,31 +3,38 @@
 //! Each site on the route has a copy. The copies form a chain of ordinary peerings, in which each joins the next one
 //! towards the member with the greater address. Both ends can therefore start at once.
 
-pub(super) mod continuation;
-pub(crate) mod gate;
-pub(crate) mod resend;
-pub(crate) mod route;
-pub(super) mod signal;
+mod continuation;
+mod gate;
+mod resend;
+mod route;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
+use warren_federation::peering::Event;
+use warren_federation::records::{self, Record};
+use warren_federation::wire::conversation::{Delivery, Offer};
+use warren_federation::wire::{self, Control, Fmuc};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Direction, Flavour, PeeringRow, PeeringState, RecordRow, RoomInstance, Seq, UnixMs};
 use warren_xmpp::{El, Kind, PresenceType, Stanza};
 
-use self::gate::{Gate, Verdict};
-use self::signal::{Delivery, Offer};
-use super::control::Control;
-use super::peering::{Event, Peering};
-use super::records::{self, Record};
-use super::wire::{self, Fmuc};
-use super::{Federation, FederationState};
+use gate::Gate;
+
+use super::Federation;
+use super::state::{FederationState, Peering};
 use crate::feature::affiliation;
 use crate::io::Effect;
 use crate::notice::{self, FixedWording, NoticeKind};
+
+pub(super) use continuation::holding;
+pub use gate::{Arrival, Verdict};
+pub use resend::message_to_resend;
+pub(crate) use route::creating_neighbour;
+pub(super) use route::refusal;
+pub use route::{is_between_copies, refusal_without_copy};
 
 /// The indexes of [`CopyState::sides`].
 const DOWNSTREAM: usize = 0;
@@ -248,7 +255,7 @@ impl Federation<'_> {
         if !is_conversation(self.room.info.jid()) {
             return false;
         }
-        if route::is_between_copies(stanza, self.room.info.site()) {
+        if is_between_copies(stanza, self.room.info.site()) {
             return self.intercept_from_copy(stanza, &from.to_bare());
         }
         if self.member(true).is_some_and(|member| *from == *member) && stanza.head.type_.is_iq_response() {
@@ -358,7 +365,7 @@ impl Federation<'_> {
     }
 
     fn refuse_copy(&mut self, stanza: &Stanza, peer: &BareJid) {
-        if let Some(refusal) = route::refusal(stanza, self.room.info.site()) {
+        if let Some(refusal) = refusal(stanza, self.room.info.site()) {
             self.room.outbox.send(peer, refusal);
         }
     }

@@ -12,13 +12,13 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use warren_federation::records::Record;
 use warren_model::{Affiliation, RecordRow};
 
-use super::policy::Policy;
-use super::records::Record;
+use super::Federation;
+use super::sender::Sender;
 use super::shared::is_public;
 use super::state::FederationState;
-use super::{Federation, Sender};
 use crate::notice::{self, NoticeKind};
 use crate::state::RoomView;
 
@@ -152,7 +152,7 @@ impl Sender<'_> {
     /// Determines the sites that may take part in the room. A site counts even if it is not connected, because it can
     /// connect at any time. With `announce`, the occupants are notified if a site was added.
     pub(super) fn update_disclosure(&mut self, announce: bool) {
-        let sites: BTreeSet<Box<str>> = Policy::of(self.room.info).permitted_sites().map(Box::from).collect();
+        let sites: BTreeSet<Box<str>> = self.room.info.policy().permitted_sites().map(Box::from).collect();
         for (site, after) in
             self.room.peer_features.transfers.granted_positions().filter(|(site, _)| sites.contains(*site))
         {

@@ -1,15 +1,15 @@
 //! Recognises the stanzas of peer rooms, and passes each to the code that handles it.
 
 use jid::{BareJid, Jid};
+use warren_federation::health::received_bytes;
+use warren_federation::peering::Event;
+use warren_federation::reason::JoinRefusal;
+use warren_federation::versioned::Version;
+use warren_federation::wire::{Announcement, Control, Fmuc, is_ack_only, is_join};
 use warren_model::PeeringState;
 use warren_xmpp::{Kind, PresenceType, Stanza};
 
-use super::announcements::Announcement;
-use super::control::Control;
-use super::peering::Event;
-use super::versioned::Version;
-use super::wire::{Fmuc, is_ack_only};
-use super::{Federation, JoinRefusal, is_join, openfire, received_bytes};
+use super::{Federation, openfire};
 
 impl Federation<'_> {
     /// Handles a stanza from a room on another site.
@@ -18,7 +18,7 @@ impl Federation<'_> {
         self.dispatch(&peer, stanza, from);
         self.sync_if_paused(&peer);
         // An acknowledgement states whether messages were refused, so it must follow that decision.
-        if self.room.federation.peering(&peer).is_some_and(super::Peering::owes_ack_now) {
+        if self.room.federation.peering(&peer).is_some_and(super::state::Peering::owes_ack_now) {
             self.sender().send_ack_to_peer(&peer);
         }
         // Count the stanza afterwards, because a join creates the peering.

@@ -6,14 +6,17 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
+use warren_federation::health::PeeringEvent;
+use warren_federation::peering::{Event, Response};
+use warren_federation::reason::{Loss, PeeringReason};
+use warren_federation::wire::{self, Fmuc, Resumed, peer_occupant_jid};
 use warren_model::{Direction, PeeringState, PeeringStatus, Row};
 use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
-use super::control::Resumed;
 use super::feature::{PeerEvent, SyncStart};
-use super::peering::{Event, Peering, Response};
-use super::wire::{self, Fmuc};
-use super::{Federation, Loss, PeeringEvent, PeeringReason, Topology, openfire, reconcile, render, seen};
+use super::state::Peering;
+use super::topology::Topology;
+use super::{Federation, openfire, reconcile, render, seen};
 use crate::feature::leave;
 use crate::io::Effect;
 use crate::payload::{Cause, Leave, Payload};
@@ -149,7 +152,7 @@ impl Federation<'_> {
             .or_else(|| self.positions(peer).for_response(resumed, &fmuc.seen, seen_limit));
         let now = self.now;
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        peering.covered = covered;
+        peering.parts.covered = covered;
         let resume_point = (resumed.session, resumed.p.as_deref());
         if peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now) {
             if let Some(position) = position {
@@ -347,9 +350,4 @@ impl Topology<'_> {
             && !refuses_one_user
             && error.head.id.as_deref() != Some(super::standby::PROBE_ID)
     }
-}
-
-/// The occupant JID of `nick` in the peer room.
-pub(crate) fn peer_occupant_jid(peer: &BareJid, nick: &str) -> Jid {
-    peer.with_resource_str(nick).map_or_else(|_| Jid::from(peer.clone()), Jid::from)
 }

@@ -22,92 +22,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use jid::BareJid;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use warren_federation::records::Record;
+use warren_federation::wire::EarlyOffer;
 use warren_model::{RecordRow, Row, Seq};
-use warren_xmpp::{ChildRef, El, ns};
 
 use super::feature::SyncStart;
-use super::records::Record;
-use super::{FederationState, Sender, Topology};
+use super::sender::Sender;
+use super::state::FederationState;
+use super::topology::Topology;
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Outbox};
 
-pub(super) use send::EarlyCopies;
-
-/// The messages for which a room requests early copies in a join or its response.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum EarlyOffer {
-    Urgent,
-    All,
-}
-
-impl EarlyOffer {
-    /// Parses the attribute `early` of `<peering/>` or `<resumed/>`.
-    pub(super) fn parse(text: &str) -> Self {
-        if text == "all" { Self::All } else { Self::Urgent }
-    }
-
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Urgent => "urgent",
-            Self::All => "all",
-        }
-    }
-}
-
-/// The response to an early copy.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct EarlyReceipt {
-    /// The stanza id of the message.
-    pub id: Box<str>,
-    pub is_stored: bool,
-}
-
-impl EarlyReceipt {
-    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
-        let is_stored = match &*element.attr("type")? {
-            "stored" => true,
-            "refused" => false,
-            _ => return None,
-        };
-        Some(Self { id: element.attr("id")?.into(), is_stored })
-    }
-
-    fn to_element(&self) -> El {
-        let outcome = if self.is_stored { "stored" } else { "refused" };
-        El::ns("early", ns::WARREN_FMUC).attr("type", outcome).attr("id", &self.id)
-    }
-}
-
-/// The `<early/>` element in a message.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum EarlySignal {
-    /// An early copy. Only a replica gets it in the sequence, at its position in the primary's log.
-    Copy,
-    /// Replaces a message in the sequence, because the receiver has stored its early copy.
-    Turn,
-    /// Replaces a retracted message in the sequence, because it was queued or the receiver may have its early copy.
-    Withdrawn,
-}
-
-impl EarlySignal {
-    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
-        match element.attr("type").as_deref() {
-            None => Some(Self::Copy),
-            Some("turn") => Some(Self::Turn),
-            Some("withdrawn") => Some(Self::Withdrawn),
-            Some(_) => None,
-        }
-    }
-
-    pub(super) fn to_element(&self) -> El {
-        let early = El::ns("early", ns::WARREN_FMUC);
-        match self {
-            Self::Copy => early,
-            Self::Turn => early.attr("type", "turn"),
-            Self::Withdrawn => early.attr("type", "withdrawn"),
-        }
-    }
-}
+pub(super) use send::{EarlyCopies, accepts_early_copies};
 
 /// What a reloaded room must know before its peers have joined again.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -182,11 +108,11 @@ impl Sender<'_> {
     pub(super) fn negotiate_early_copies(&mut self, peer: &BareJid, sync: SyncStart) {
         let state = &mut *self.room.federation;
         if let Some(peering) = state.peering_mut(peer) {
-            peering.early.negotiate(
+            peering.parts.early.negotiate(
                 sync.extensions.early.filter(|_| !sync.is_replica && !self.room.info.is_replica()),
                 sync.session,
             );
-            peering.early.in_sequence = sync.is_replica && sync.extensions.early.is_some();
+            peering.parts.early.in_sequence = sync.is_replica && sync.extensions.early.is_some();
         }
         if state.early.durable.replicas.contains(peer) != sync.is_replica {
             let mut replicas = std::mem::take(&mut state.early.durable.replicas);

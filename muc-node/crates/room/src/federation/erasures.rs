@@ -4,24 +4,25 @@
 //! request. A request is a stored task and not a log entry, because it must outlast retention and reach idle peers.
 
 mod scan;
-mod signal;
-pub(crate) mod task;
+mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::records::Record;
+use warren_federation::versioned::Retry;
+use warren_federation::wire::{self, EraseSignal, SiteState, SiteStates};
 use warren_model::{PeeringState, RecordRow, UnixMs};
 use warren_xmpp::{El, ns};
 
-use self::scan::Scan;
-pub(super) use self::signal::EraseSignal;
-use self::task::{SiteState, SiteStates, Task, merge, needs_request, only};
+use scan::Scan;
+use task::{Task, merge, needs_request, only};
+
 use super::feature::{PeerEvent, PeerFeature};
-use super::records::Record;
-use super::versioned::Retry;
-use super::wire;
 use crate::erasure::Erasure;
+
+pub use task::{request_rows, stored_site_states};
 
 /// The limit on one peer's unfinished requests. The peer repeats further ones later.
 const MAX_OPEN_TASKS_PER_PEER: usize = 256;

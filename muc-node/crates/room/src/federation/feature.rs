@@ -6,20 +6,22 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::policy::Policy;
+use warren_federation::wire::Extensions;
 use warren_model::{Now, RecordRow, RoomInstance, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, PresenceType, StanzaWriter};
 
+use super::Federation;
 use super::announcements::Announcements;
 use super::erasures::Erasures;
-use super::extensions::Extensions;
 use super::files::Transfers;
-use super::policy::Policy;
 use super::recovery::Recoveries;
-use super::sender::SenderParts;
+use super::sender::{Sender, SenderParts};
 use super::sharing::Offers;
+use super::state::FederationState;
 use super::status::DeliveryStatus;
-use super::{Federation, FederationState, Sender, Topology};
+use super::topology::Topology;
 use crate::state::{Affiliations, Delivery, Occupants, Outbox, RoomInfo, RoomLog, TestHooks};
 
 /// A change in the connection to a peer room, or to all rooms of a site. Each feature matches every variant.
@@ -131,7 +133,7 @@ impl<'a, S> PeerFeature<'a, S> {
     }
 
     pub(super) fn policy(&self) -> Policy<'a> {
-        Policy::of(self.room.info)
+        self.room.info.policy()
     }
 
     pub(super) fn topology(&self) -> Topology<'a> {

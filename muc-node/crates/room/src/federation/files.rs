@@ -15,34 +15,28 @@
 //! - `signal`: the elements between sites
 
 mod access;
-mod download;
-mod failure;
 mod fetch;
-mod pace;
 mod pending;
 mod revisit;
+mod search;
 mod serve;
-mod signal;
-mod suppliers;
-mod window;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::files::signal::{Demand, Lane, Signal as FileSignal};
+use warren_federation::files::window::Window;
+use warren_federation::records::Record;
+use warren_federation::wire;
 use warren_model::files::{FileId, FileQuery};
 use warren_model::{PeerConfig, Query, QueryResult, RecordRow};
 
-use self::access::Grant;
-pub use self::failure::TransferFailure;
-use self::pending::Pending;
-use self::serve::Requester;
-pub(super) use self::signal::Signal as FileSignal;
-use self::signal::{Demand, Lane};
-use self::window::Window;
+use access::Grant;
+use pending::Pending;
+use serve::Requester;
+
 use super::feature::{PeerEvent, PeerFeature};
-use super::records::Record;
-use super::wire;
 use crate::io::{ReadId, Site};
 use crate::reader::Reader;
 

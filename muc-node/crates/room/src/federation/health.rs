@@ -1,72 +1,28 @@
 //! Reports the health of a room's peerings to the node, for its status, its metrics and its log.
 
 use std::ops::RangeBounds;
-use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{Direction, PeeringStatus, UnixMs};
-use warren_xmpp::{Stanza, ns};
+use warren_federation::peering::{Event, Roster, Surroundings};
+use warren_federation::reason::Loss;
 
-use super::peering::{Event, Surroundings};
-use super::policy::Policy;
-use super::reason::{JoinRefusal, Loss, PeeringReason};
-use super::{Federation, Gap, GapDirection, GapStatus, Sender, TransferFailure, is_join};
+use super::Federation;
+use super::sender::Sender;
 use crate::io::Effect;
+use crate::state::Occupants;
 
-/// A snapshot of one peering.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PeeringHealth<'a> {
-    /// The local room.
-    pub room: &'a BareJid,
-    /// The remote room.
-    pub peer: &'a BareJid,
-    /// Which room joins the other.
-    pub direction: Direction,
-    /// The state. After a refused join it stays `Rejected` until the refusal ends, even while the joining room retries.
-    pub state: PeeringStatus,
-    /// The cause of the state.
-    pub reason: &'a PeeringReason,
-    /// When the state last changed.
-    pub since: UnixMs,
-    /// The number of room log entries that the peer has not acknowledged.
-    pub backlog: u64,
-    /// The monotonic time since which the oldest of those entries has been waiting.
-    pub waiting_since: Option<Duration>,
-    /// The size of the stanzas sent to the remote room since the local room was loaded.
-    pub bytes_sent: u64,
-    /// The approximate size of the stanzas received from the remote room since the local room was loaded.
-    pub bytes_received: u64,
-    /// How far the clock of the remote room is ahead. It is 0 unless the rooms are connected and have measured it.
-    pub clock_offset_ms: i64,
-    /// Set if one of the rooms lacks messages of the other.
-    pub gap: Option<GapStatus>,
-}
+impl Roster for Occupants {
+    fn has_user(&self, user: &Jid, via: Option<&BareJid>) -> bool {
+        via.map_or_else(|| self.by_jid(user), |peer| self.by_peer_jid(peer, user)).is_some()
+    }
 
-/// An event that concerns the federation with one remote room.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum PeeringEvent {
-    /// The state of the peering, or its cause, has changed.
-    Changed(PeeringStatus, PeeringReason),
-    /// This site has refused a join of the remote room.
-    JoinRefused(JoinRefusal),
-    /// One of the two rooms lacks messages, or may lack some.
-    Gap(GapDirection, Gap),
-    /// This room has stopped fetching a file from the remote room.
-    TransferFailed(TransferFailure),
-}
+    fn any_of_peer(&self, peer: &BareJid) -> bool {
+        Occupants::any_of_peer(self, peer)
+    }
 
-/// Whether a stanza is the join of a federated room.
-pub fn is_peer_join(stanza: &Stanza) -> bool {
-    is_join(stanza) && stanza.content.has("fmuc", ns::FMUC)
-}
-
-/// Estimates the serialised size of a received stanza, which the parser does not keep.
-pub fn received_bytes(stanza: &Stanza) -> u64 {
-    /// The tags and the attribute names of a typical stanza.
-    const MARKUP_BYTES: usize = 50;
-    let head = &stanza.head;
-    let addresses: usize = [&head.from, &head.to].into_iter().flatten().map(|jid| jid.as_str().len()).sum();
-    (MARKUP_BYTES + addresses + head.id.as_deref().map_or(0, str::len) + stanza.content.bytes().len()) as u64
+    fn has_only_local_users_of(&self, matches: &dyn Fn(&str) -> bool) -> bool {
+        self.any_local() && self.local().all(|occupant| matches(occupant.sessions[0].jid.domain().as_str()))
+    }
 }
 
 impl Federation<'_> {
@@ -74,7 +30,7 @@ impl Federation<'_> {
     /// sends its occupants again. Otherwise the user would stay absent from this room, and the peer would keep
     /// reporting the refusal.
     pub(super) fn readmit_vouched_users(&mut self) {
-        let policy = Policy::of(&self.room.info);
+        let policy = self.room.info.policy();
         let mut repaired = Vec::new();
         for (peer, peering) in self.room.federation.peerings_mut() {
             if peering.health_mut().refused_here().remove_if(|user| !policy.lacks_vouch(peer, user)) {
@@ -111,13 +67,14 @@ impl Sender<'_> {
 
     fn update_health_in(&mut self, peers: impl RangeBounds<BareJid>) {
         let room = &mut self.room;
-        let held = room.federation.held.of_standby(Policy::of(room.info));
+        let held = room.federation.held.of_standby(room.info.policy());
         for (peer, peering) in room.federation.peerings_in_mut(peers) {
             let surroundings = Surroundings {
                 peer,
-                policy: Policy::of(room.info),
+                policy: room.info.policy(),
                 occupants: room.occupants,
-                delivery: room.delivery,
+                is_reachable: room.delivery.path_is_up(peer.domain().as_str()),
+                is_catching_up: room.delivery.is_syncing(peer),
                 held_domain: held.as_ref().filter(|(standby, _)| standby == peer).map(|(_, domain)| &**domain),
                 head: room.log.head(),
                 now: self.now,

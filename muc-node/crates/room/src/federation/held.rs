@@ -9,15 +9,16 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
+use warren_federation::clock;
+use warren_federation::policy::Policy;
+use warren_federation::records::Record;
+use warren_federation::wire::{self, Fmuc, Outcome};
 use warren_model::{LogKind, LogRow, Query, QueryResult, RecordRow, Row, Seq, UnixMs};
 use warren_xmpp::{Content, Head, MessageType, Stanza};
 
-use super::policy::Policy;
-use super::records::Record;
-use super::unheard::Outcome;
-use super::wire::{self, Fmuc};
-use super::{Federation, Topology, inbound};
-use crate::feature::Moderation;
+use super::Federation;
+use super::topology::Topology;
+use crate::feature::moderate::Moderation;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
@@ -170,7 +171,7 @@ impl Federation<'_> {
                 jid: Some(author),
                 nick: nick.as_str(),
                 ingress: Some(peer),
-                sent_at: Some(inbound::origin_time(self.now, fmuc.t, wire::delay_stamp(&stanza.content))),
+                sent_at: Some(clock::origin_time(self.now, fmuc.t, wire::delay_stamp(&stanza.content))),
                 ..Entry::new(
                     LogKind::Waiting,
                     Payload::Waiting(Some(Message { id, lang, content, ..Message::default() })),

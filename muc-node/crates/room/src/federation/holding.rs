@@ -4,29 +4,26 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
+use warren_federation::sharing::copy;
+use warren_federation::sharing::shares::{CopyKind, Shares};
+use warren_federation::site::is_gone;
+use warren_federation::wire::Fmuc;
 use warren_model::conversation::is_conversation;
 use warren_model::recovery::RoomProgress;
 use warren_model::rows::Tombstone;
 use warren_model::{Flavour, Now, RoomConfig, RoomRows, UserCreated};
 use warren_xmpp::{El, Stanza, ns};
 
-use super::conversation::continuation;
 use super::recovery::Gate;
-use super::sharing::{CopyKind, Offers, Shares, copy};
-use super::wire::Fmuc;
-use super::{Federation, on_demand};
+use super::sharing::{self, Offers};
+use super::{Federation, conversation};
+use crate::feature::create::user_created_config;
 use crate::io::Site;
 use crate::recovery_call::{Call, Holding};
-use crate::{Room, user_created_config};
+use crate::room::Room;
 
 /// For how long after the start of a recovery a missing room is expected to return.
 const ABSENCE_GRACE: Duration = Duration::from_mins(10);
-
-/// Whether the site `domain` is no longer a peer.
-pub(super) fn is_gone(domain: &str, site: &Site) -> bool {
-    let peer = site.peers.get(domain);
-    peer.is_none_or(|peer| peer.streams.pairing.as_ref().is_some_and(|pairing| pairing.policy.is_revoked))
-}
 
 /// Whether `room` is on the former hub, which the administrator may also name by the domain of its users.
 pub fn is_on_former_hub(room: &BareJid, former_hub: Option<&str>) -> bool {
@@ -43,7 +40,7 @@ pub fn lost_source(room: &Room) -> Option<&BareJid> {
 /// What the stored room `rows` holds for the site `asker`, which may have replaced `former_hub`.
 pub fn holding(rows: &RoomRows, site: &Site, asker: &str, former_hub: Option<&str>) -> Option<Holding> {
     if is_conversation(&rows.room.jid) {
-        return continuation::holding(rows, site, asker);
+        return conversation::holding(rows, site, asker);
     }
     let is_asker = |room: &BareJid| room.domain().as_str() == asker;
     let shares = Shares::from_records(&rows.records);
@@ -52,7 +49,7 @@ pub fn holding(rows: &RoomRows, site: &Site, asker: &str, former_hub: Option<&st
             && is_gone(source.domain().as_str(), site)
             && site.peers.get(asker).is_some_and(|peer| peer.subscribe);
         if is_asker(source) || is_inherited {
-            let original = on_demand::on_demand_upstream(&rows.room.jid, site).filter(is_asker);
+            let original = copy::on_demand_upstream(&rows.room.jid, site).filter(is_asker);
             let is_created = original.is_some() || is_asker(source) && shares.follows_created_room();
             let room = original.or_else(|| BareJid::new(&format!("{}@{asker}", rows.room.jid.node()?)).ok())?;
             let details = El::ns("copy", ns::WARREN_FMUC)
@@ -66,7 +63,7 @@ pub fn holding(rows: &RoomRows, site: &Site, asker: &str, former_hub: Option<&st
     }
     let peering = rows.peerings.iter().find(|row| row.flavour == Flavour::Warren && is_asker(&row.peer))?;
     // An on-demand room exists only while it is in use.
-    on_demand::on_demand_upstream(&peering.peer, site)
+    copy::on_demand_upstream(&peering.peer, site)
         .is_none()
         .then(|| Holding { room: peering.peer.clone(), details: None })
 }
@@ -109,7 +106,7 @@ pub fn awaits_recovered_room(stanza: &Stanza, site: &Site, now: Now) -> bool {
 
 /// The stanza that makes a source repeat its offer, if `call` is for its missing copy `room`.
 pub fn request_for_offer(room: &BareJid, call: &Call) -> Option<Bytes> {
-    call.details.has("source", ns::WARREN_FMUC).then(|| copy::report_of_absence(room, &call.source))
+    call.details.has("source", ns::WARREN_FMUC).then(|| sharing::report_of_absence(room, &call.source))
 }
 
 impl Federation<'_> {

@@ -4,21 +4,22 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{LogKind, Now, PeeringState, Role, UnixMs};
+use warren_federation::clock::{is_plausible_timestamp, origin_time};
+use warren_federation::peering::{Event, SequenceCheck};
+use warren_federation::reason::Loss;
+use warren_federation::wire::{self, EarlySignal, Fmuc, Privileges};
+use warren_model::{LogKind, PeeringState, Role, UnixMs};
 use warren_xmpp::{Content, MessageType, Stanza, ns};
 
-use super::early::EarlySignal;
-use super::peering::{Event, Peering, SequenceCheck};
-use super::replica::reflection;
-use super::wire::{self, Fmuc, Privileges};
-use super::{Federation, Loss, admission, nicks};
+use super::state::Peering;
+use super::{Federation, admission, nicks, replica};
 use crate::feature::acknowledgement::needs_no_voice;
-use crate::feature::{Moderation, is_transient_message, message, sanitize_message, subject_only, transient};
+use crate::feature::message::{self, sanitize_message};
+use crate::feature::moderate::Moderation;
+use crate::feature::subject_only;
+use crate::feature::transient::{self, is_transient_message};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Nick, RoomView};
-
-/// How far a peer's clock may be ahead of the local one.
-const MAX_CLOCK_SKEW: Duration = Duration::from_mins(2);
 
 impl Federation<'_> {
     /// Checks that a stanza directly follows the last one received from the peer, and records its sequence id. The
@@ -227,7 +228,7 @@ impl Federation<'_> {
                 && !is_first_join
                 && !is_live_from_replica
                 && !self.topology().primary_overrides_subject(peer, syncing)
-                && !reflection::is_reordered_subject(self.topology(), self.room.view(), peer, stanza, fmuc)
+                && !replica::is_reordered_subject(self.topology(), self.room.view(), peer, stanza, fmuc)
             {
                 return;
             }
@@ -289,12 +290,6 @@ impl Federation<'_> {
     }
 }
 
-/// The time at which a peer's message was first sent. `t` is the time that a Warren peer reports, and takes precedence
-/// over `delayed`, the stamp of the `<delay/>` element. A missing or future timestamp is replaced by the current time.
-pub(super) fn origin_time(now: Now, t: Option<UnixMs>, delayed: Option<UnixMs>) -> UnixMs {
-    t.or(delayed).filter(|stamp| is_plausible_timestamp(now, *stamp)).unwrap_or(now.wall)
-}
-
 /// The time for a subject that a replica logs without its primary, if the current subject is dated after `set_at`
 /// (default: now). The primary's clock may be ahead, and the replaced subject would then win after the outage.
 pub(crate) fn advanced_subject_time(view: RoomView<'_>, kind: LogKind, set_at: Option<UnixMs>) -> Option<UnixMs> {
@@ -304,9 +299,4 @@ pub(crate) fn advanced_subject_time(view: RoomView<'_>, kind: LogKind, set_at: O
     let current = view.log.subject()?.row.sent_at;
     let next = current.plus(Duration::from_millis(1));
     (set_at.unwrap_or(view.now.wall) < current && is_plausible_timestamp(view.now, next)).then_some(next)
-}
-
-/// Whether a peer's timestamp is not in the future, allowing for clock skew.
-pub(super) fn is_plausible_timestamp(now: Now, stamp: UnixMs) -> bool {
-    stamp <= now.wall.plus(MAX_CLOCK_SKEW)
 }

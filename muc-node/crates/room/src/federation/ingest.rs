@@ -6,19 +6,20 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
+use warren_federation::clock::{is_plausible_timestamp, origin_time};
+use warren_federation::ids::may_be_issued_by;
+use warren_federation::wire::{self, Fmuc};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::{FmucKeyRow, LogKind, Row, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, Stanza, ns};
 
-use super::Federation;
-use super::inbound::{advanced_subject_time, is_plausible_timestamp, origin_time};
-use super::peering::Peering;
-use super::replica::reflection;
-use super::wire::{self, Fmuc};
+use super::inbound::advanced_subject_time;
+use super::state::Peering;
+use super::{Federation, replica};
 use crate::attachment;
-use crate::feature::{Moderation, is_reserved_element, message, retract, webhook};
-use crate::ids::may_be_issued_by;
+use crate::feature::moderate::Moderation;
+use crate::feature::{is_reserved_element, message, retract, webhook};
 use crate::io::Effect;
 use crate::mention::{self, Source};
 use crate::payload::{Message, Payload};
@@ -92,10 +93,10 @@ impl Federation<'_> {
             fmuc,
             kind,
             syncing,
-            stanza_id: reflection::reflected_stanza_id(self.topology(), peer, stanza, fmuc)
+            stanza_id: replica::reflected_stanza_id(self.topology(), peer, stanza, fmuc)
                 .or_else(|| wire::stanza_id(&stanza.content, peer)),
             is_reordered: kind == LogKind::Subject
-                && reflection::is_reordered_subject(self.topology(), self.room.view(), peer, stanza, fmuc),
+                && replica::is_reordered_subject(self.topology(), self.room.view(), peer, stanza, fmuc),
             // Only a room can moderate a message, not an occupant.
             moderation: Moderation::parse(&stanza.content).filter(|_| from.is_bare() && kind == LogKind::Message),
             is_from_webhook: fmuc.from.as_ref().is_some_and(|user| webhook::is_webhook(&self.room.occupants, user)),
@@ -116,7 +117,7 @@ impl Federation<'_> {
         let Some(content) = self.admit_conversation_entry(kind, user, content) else {
             return self.status().record_refusal(peer, stanza);
         };
-        let file_source = reflection::file_source(self.topology(), peer, fmuc, received.stanza_id.as_ref());
+        let file_source = replica::file_source(self.topology(), peer, fmuc, received.stanza_id.as_ref());
         let Some(author) = self.resolve_author(&received) else {
             // An early copy is held or dropped at its turn.
             if fmuc.early.is_none() {
@@ -215,7 +216,7 @@ impl Federation<'_> {
         let Some((by, id)) = &received.stanza_id else { return false };
         if by != self.room.info.jid()
             || received.is_reordered
-            || reflection::is_reflected_or_restored(self.topology(), received.peer, id)
+            || replica::is_reflected_or_restored(self.topology(), received.peer, id)
         {
             return false;
         }

@@ -5,11 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::records::Record;
+use warren_federation::site::is_gone;
 use warren_model::{Epoch, RecordRow, Seq, UnixMs};
 
-use super::holding::is_gone;
-use super::policy::Policy;
-use super::records::Record;
 use crate::io::Site;
 use crate::state::{Outbox, RoomInfo, RoomLog, RoomView};
 
@@ -106,7 +105,7 @@ impl Lineage {
         for (site, ended) in self.admissions.iter().filter(|(site, _)| !sites.contains(*site)) {
             let periods = self.earlier.entry(site.clone()).or_default();
             // An upstream room gets no join history.
-            let is_upstream = Policy::of(info).uplink_candidates().any(|room| *room.domain().as_str() == **site);
+            let is_upstream = info.policy().uplink_candidates().any(|room| *room.domain().as_str() == **site);
             let history = if is_upstream { None } else { ended.history };
             periods.push(PastAdmission {
                 positions: history.unwrap_or(ended.head).next()..log.head().next(),

@@ -3,11 +3,12 @@
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
 use warren_xmpp::broadcast::LinkActivity;
 
+use super::Federation;
 use super::feature::PeerEvent;
-use super::peering::Event;
-use super::{Federation, Loss};
 
 impl Federation<'_> {
     /// Records the delays on the links to peers, which postpone the timeouts of their peerings.

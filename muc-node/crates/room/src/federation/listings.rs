@@ -8,13 +8,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use jid::{BareJid, Jid, ResourceRef};
 use serde::{Deserialize, Serialize};
+use warren_federation::records::{self, Record};
+use warren_federation::wire::{self, Privileges};
 use warren_model::people::{Lookup, People};
 use warren_model::{Affiliation, LogKind, RecordRow, Role, Row, Seq};
 
-use super::policy::Policy;
-use super::records::{self, Record};
-use super::wire::{self, Privileges};
-use super::{Federation, Sender, admission, nicks, render};
+use super::sender::Sender;
+use super::{Federation, admission, nicks, render};
 use crate::feature::members;
 use crate::payload::{Leave, Payload, Unlisting};
 use crate::state::{DecodedRow, Entry, Outbox, RoomInfo, RoomView};
@@ -58,7 +58,7 @@ impl Listing {
     }
 
     pub(crate) fn is_from_upstream(&self, info: &RoomInfo) -> bool {
-        self.peer.as_ref().is_some_and(|peer| Policy::of(info).is_uplink_candidate(peer))
+        self.peer.as_ref().is_some_and(|peer| info.policy().is_uplink_candidate(peer))
     }
 }
 
@@ -153,7 +153,7 @@ fn may_be_listed(view: RoomView<'_>, user: &BareJid, peer: Option<&BareJid>) -> 
         return false;
     }
     let Some(peer) = peer else { return view.info.site().is_account(user) && members::belongs_to_room(view, user) };
-    let policy = Policy::of(view.info);
+    let policy = view.info.policy();
     let is_suspended = view.info.site().peers.get(peer.domain().as_str()).is_some_and(|peer| peer.suspended);
     policy.may_vouch(peer, user)
         && (is_suspended || policy.is_uplink_candidate(peer) || policy.allows_downlink_from(peer))

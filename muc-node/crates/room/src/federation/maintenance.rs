@@ -2,11 +2,12 @@
 //! keep that site's users as occupants and show them as away.
 
 use jid::BareJid;
+use warren_federation::wire::Announcement;
 use warren_model::UnixMs;
 use warren_xmpp::{Content, El};
 
-use super::announcements::Announcement;
-use super::{Federation, Sender};
+use super::Federation;
+use super::sender::Sender;
 use crate::feature::presence;
 use crate::render::Reflection;
 

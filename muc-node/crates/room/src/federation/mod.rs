@@ -78,7 +78,6 @@ mod attachments;
 mod awake;
 mod clock;
 mod continuity;
-mod control;
 pub(crate) mod conversation;
 pub(crate) mod disclosure;
 mod dispatch;
@@ -91,7 +90,7 @@ mod files;
 mod gap;
 mod health;
 mod held;
-pub mod holding;
+pub(crate) mod holding;
 mod inbound;
 mod ingest;
 mod lineage;
@@ -104,15 +103,11 @@ pub(crate) mod on_demand;
 mod openfire;
 pub(crate) mod outage;
 mod outbound;
-mod peering;
-mod policy;
 mod position;
-mod reason;
 mod recall;
 mod receipts;
 mod reconcile;
-pub mod reconnect;
-mod records;
+pub(crate) mod reconnect;
 mod recovery;
 mod remote_bans;
 mod remote_occupants;
@@ -123,11 +118,9 @@ mod seen;
 mod sender;
 pub(crate) mod shared;
 pub(crate) mod sharing;
-mod sketch;
 mod standby;
 mod state;
 pub(crate) mod status;
-pub mod stored_copy;
 mod summary;
 mod throttle;
 mod topology;
@@ -136,19 +129,16 @@ mod unheard;
 mod unlogged;
 mod uplinks;
 mod upstream;
-pub mod versioned;
-mod wire;
 
 use jid::BareJid;
+use warren_federation::peering::{Action, Event, PeeringContext};
+use warren_federation::policy::Policy;
+use warren_federation::reason::Loss;
 use warren_model::{Direction, Now, PeeringState, RoomConfig};
 use warren_xmpp::broadcast::PathState;
-use warren_xmpp::{PresenceType, Stanza, ns};
 
 use feature::PeerEvent;
-pub(crate) use inbound::advanced_subject_time;
-use peering::{Action, Event, Peering, PeeringContext};
-use policy::Policy;
-pub(crate) use policy::peers_for_user;
+use state::Peering;
 
 use crate::feature::leave;
 use crate::io::Site;
@@ -157,14 +147,9 @@ use crate::room::Room;
 use crate::state::Target;
 
 pub use admission::rejection;
-pub(crate) use downstream::peer_occupant_jid;
 pub(crate) use feature::PeerFeatures;
-pub use files::TransferFailure;
-pub use gap::{Gap, GapCause, GapDirection, GapStatus};
-pub use health::{PeeringEvent, PeeringHealth, is_peer_join, received_bytes};
+pub(crate) use inbound::advanced_subject_time;
 pub use ingest::digest;
-pub use reason::{JoinRefusal, Loss, PeeringReason};
-pub(crate) use sender::Sender;
 pub(crate) use state::FederationState;
 pub(crate) use topology::Topology;
 
@@ -183,7 +168,7 @@ impl<'a> Federation<'a> {
     }
 
     fn policy(&self) -> Policy<'_> {
-        Policy::of(&self.room.info)
+        self.room.info.policy()
     }
 
     fn topology(&self) -> Topology<'_> {
@@ -260,8 +245,9 @@ impl<'a> Federation<'a> {
                 Action::MeasureClock => self.sender().send_clock(peer, None, false),
                 Action::PostGapNotices => self.post_gap_notices(peer),
                 Action::ShowAway => self.show_peer_occupants_away(peer),
-                Action::RemoveOccupants(_) if self.topology().is_returning_ship(peer) => {}
-                Action::RemoveOccupants(cause) => self.remove_peer_occupants(peer, cause),
+                Action::RemoveOccupants | Action::ExpireOccupants if self.topology().is_returning_ship(peer) => {}
+                Action::RemoveOccupants => self.remove_peer_occupants(peer, Cause::Left),
+                Action::ExpireOccupants => self.remove_peer_occupants(peer, Cause::Technical),
                 Action::Close => self.close_peering(peer),
             }
         }
@@ -438,9 +424,4 @@ impl<'a> Federation<'a> {
         }
         self.leave_unneeded_uplinks();
     }
-}
-
-/// Whether a stanza is a join: an available presence with the `<x/>` element of XEP-0045 7.2.
-fn is_join(stanza: &Stanza) -> bool {
-    stanza.head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC)
 }

@@ -3,15 +3,16 @@
 //! longer reach that site.
 
 use jid::{BareJid, Jid};
+use warren_federation::wire::{self, BanSignal, Fmuc, MucUser};
 use warren_model::{Affiliation, PeeringState, RemoteKick, RemoteModeration};
 use warren_xmpp::broadcast::{Audience, Variants};
 use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
-use super::remote_bans::BanSignal;
-use super::wire::{self, Fmuc, MucUser};
-use super::{Federation, Sender, nicks};
-use crate::feature::{MAX_REASON_CHARS, Moderation, affiliation, leave, moderation_notice};
+use super::sender::Sender;
+use super::{Federation, nicks};
+use crate::feature::moderate::{Moderation, moderation_notice};
+use crate::feature::{MAX_REASON_CHARS, affiliation, leave};
 use crate::notice::{self, Fact, NoticeKind, Wording};
 use crate::payload::{Cause, Leave};
 

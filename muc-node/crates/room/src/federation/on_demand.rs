@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
+use warren_federation::sharing::copy::on_demand_upstream;
 use warren_model::{
     FederationConfig, LogKind, OwnersConfig, PeeringState, RemoteMembers, RoomConfig, Seq, Uplink, UserCreated,
 };
@@ -20,9 +21,8 @@ use warren_xmpp::form::result_form;
 use warren_xmpp::{IqType, Stanza, ns, result_reply};
 
 use super::Federation;
-use super::peering::Peering;
-use super::policy::Policy;
 use super::shared::shared_with_field;
+use super::state::Peering;
 use super::topology::Topology;
 use crate::feature::{conference_info, destroy, disco_node};
 use crate::io::{Deletion, Site};
@@ -51,22 +51,6 @@ const FEATURES: &[&str] = &[
     "muc_semianonymous",
     "muc_unsecured",
 ];
-
-/// Splits a localpart of the form `NAME%DOMAIN`. Such names are reserved, so that users cannot create a room that
-/// imitates another site's.
-pub(crate) fn split_on_demand_name<'a>(room: &'a BareJid, site: &Site) -> Option<(&'a str, &'a str)> {
-    let parts = room.node()?.as_str().rsplit_once('%');
-    parts.filter(|(_, domain)| domain.contains('.') || site.peers.contains_key(*domain))
-}
-
-/// The upstream room that a local on-demand address represents. Each upstream room has exactly one such address.
-pub fn on_demand_upstream(room: &BareJid, site: &Site) -> Option<BareJid> {
-    let (name, domain) = split_on_demand_name(room, site)?;
-    let upstream = BareJid::new(&format!("{name}@{domain}")).ok()?;
-    let is_canonical =
-        upstream.node().is_some_and(|node| node.as_str() == name) && upstream.domain().as_str() == domain;
-    is_canonical.then_some(upstream)
-}
 
 /// Checks whether `user` may reach `upstream` through this service. The error is the text to send to the user.
 pub(crate) fn check_upstream_access(user: &Jid, upstream: &BareJid, site: &Site) -> Result<(), String> {
@@ -206,5 +190,5 @@ fn has_unconfirmed_messages(topology: Topology<'_>, log: &RoomLog) -> bool {
 
 /// Checks whether `user` may join, if this is an on-demand room. The error is the text to send to the user.
 pub(crate) fn check_on_demand_access(info: &RoomInfo, user: &Jid) -> Result<(), String> {
-    Policy::of(info).on_demand_target().map_or(Ok(()), |upstream| check_upstream_access(user, upstream, info.site()))
+    info.policy().on_demand_target().map_or(Ok(()), |upstream| check_upstream_access(user, upstream, info.site()))
 }

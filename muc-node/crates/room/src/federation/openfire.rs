@@ -4,16 +4,15 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid, ResourcePart};
+use warren_federation::peering::DeferredResponse;
+use warren_federation::wire::{self, Control, Fmuc, MucUser, peer_occupant_jid};
 use warren_model::{Direction, FlavourHint, PeeringState};
 use warren_xmpp::{El, IqType, PresenceType, Stanza, StanzaWriter, ns};
 
-use super::control::Control;
-use super::downstream::peer_occupant_jid;
-use super::peering::Peering;
-use super::throttle::DeferredResponse;
+use super::sender::Sender;
+use super::state::Peering;
 use super::topology::Topology;
-use super::wire::{self, Fmuc, MucUser};
-use super::{Federation, Sender, render};
+use super::{Federation, render};
 use crate::feature::leave;
 use crate::payload::Leave;
 

@@ -9,41 +9,37 @@
 
 mod digest;
 mod outgoing;
-mod reports;
 mod sites;
 mod text;
-mod tracker;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::outage::reports::{self, MAX_REPORTED_ROOMS, Pace, Reports};
+use warren_federation::outage::tracker::{Announcement, Connection, Episode, Fault, Timing, Tracker};
+use warren_federation::reason::PeeringReason;
+use warren_federation::records::Record;
+use warren_federation::wire;
 use warren_model::{Direction, LogKind, Now, PeerTimers, PeeringState, PeeringStatus, RecordRow, UnixMs};
 use warren_xmpp::form::is_true;
 use warren_xmpp::{Content, ns};
 
 use digest::{Change, Digest};
 use outgoing::Outgoing;
-use reports::{Pace, Reports};
-use tracker::{Announcement, Connection, Episode, Fault, Timing, Tracker};
 
-use super::peering::Peering;
-use super::policy::Policy;
-use super::records::Record;
-use super::{Federation, PeeringReason, announcements};
+use super::Federation;
+use super::state::Peering;
 use crate::feature::settings::{ControlledBy, Kind, Setting, flag};
 use crate::notice;
 use crate::payload::Payload;
 use crate::room::Room;
 use crate::state::DecodedRow;
 
-pub(super) use reports::MAX_REPORTED_ROOMS;
 pub(crate) use sites::site_states;
 
 /// A room that tracks more remote rooms than this combines its notices and its reports.
 const MAX_SEPARATE_SITES: usize = 6;
-/// How long such a room waits for further changes, because sites often fail or return together.
-const GATHER_PERIOD: Duration = Duration::from_secs(15);
 /// How often a hub reviews its sites. A review after each input would make its cost quadratic in their number.
 const HUB_REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -196,7 +192,12 @@ impl Federation<'_> {
             && let Some(upstream) = self.topology().warren_upstream()
         {
             for tracker in outages.trackers.values_mut() {
-                if tracker.episode().via.as_ref().is_some_and(|via| via != upstream && self.room.info.follows(via)) {
+                if tracker
+                    .episode()
+                    .via
+                    .as_ref()
+                    .is_some_and(|via| via != upstream && self.room.info.policy().follows(via))
+                {
                     tracker.report_through(upstream);
                 }
             }
@@ -362,7 +363,7 @@ impl Federation<'_> {
             let reports = &mut outages.sessions.entry(peer.clone()).or_default().reports;
             reports.is_reliable = self.room.peer_features.announcements.is_reliable(peer);
             let report = reports.update(&rooms, pace, self.now.mono);
-            due.extend(report.map(|rooms| (peer.clone(), announcements::Announcement::Unreachable(rooms.to_vec()))));
+            due.extend(report.map(|rooms| (peer.clone(), wire::Announcement::Unreachable(rooms.to_vec()))));
         }
         for (peer, report) in due {
             self.announcements().announce(&peer, report);
@@ -372,7 +373,7 @@ impl Federation<'_> {
     /// Handles `<unreachable/>`, in which a peer lists the rooms that it cannot reach. A peer may name only rooms whose
     /// messages it may relay.
     pub(super) fn handle_outage_report(&mut self, peer: &BareJid, rooms: &[BareJid]) {
-        let (federation, policy, now) = (&mut self.room.federation, Policy::of(&self.room.info), self.now);
+        let (federation, policy, now) = (&mut self.room.federation, self.room.info.policy(), self.now);
         if !matches!(federation.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up)) {
             return;
         }

@@ -7,14 +7,17 @@
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
+use warren_federation::peering::Event;
+use warren_federation::wire::{self, peer_occupant_jid};
 use warren_model::{LogKind, Seq, UnixMs};
 use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, ns};
 
-use super::downstream::peer_occupant_jid;
-use super::peering::{Event, Peering};
-use super::render::PresenceOptions;
-use super::{Federation, Sender, render, wire};
-use crate::feature::{Moderation, webhook};
+use super::Federation;
+use super::render::{self, PresenceOptions};
+use super::sender::Sender;
+use super::state::Peering;
+use crate::feature::moderate::Moderation;
+use crate::feature::webhook;
 use crate::payload::{Leave, Message, NickChange, Payload, RoleChange};
 use crate::render::Item;
 use crate::state::{DecodedRow, Nick, Occupant};

@@ -8,15 +8,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::wire::{Fmuc, Resumed};
 use warren_model::{Now, PeeringState, Seq, UnixMs};
 
 use super::Federation;
-use super::control::Resumed;
 use super::lineage::{Admission, Located};
-use super::peering::Peering;
 use super::seen::Claims;
+use super::state::Peering;
 use super::topology::Topology;
-use super::wire::Fmuc;
 use crate::state::RoomLog;
 
 /// The maximum number of log entries sent to a peer that requests the whole archive. The newest ones are sent.

@@ -1,13 +1,12 @@
 //! Takes a retracted message out of the queue of a link, so that it never appears on the other site.
 
 use bytes::Bytes;
+use warren_federation::wire::{self, EarlySignal, Fmuc};
 use warren_model::LogKind;
 use warren_xmpp::broadcast::Output;
 use warren_xmpp::{MessageType, Stanza, StanzaWriter, ns};
 
-use super::Sender;
-use super::early::EarlySignal;
-use super::wire::{self, Fmuc};
+use super::sender::Sender;
 use crate::io::Effect;
 use crate::render::contains;
 use crate::state::DecodedRow;

@@ -4,13 +4,14 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::wire::{self, Fmuc, peer_occupant_jid};
 use warren_model::PeeringState;
 use warren_xmpp::error::error_element;
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, Stanza, StanzaError, StanzaWriter};
 
-use super::downstream::peer_occupant_jid;
-use super::wire::{self, Fmuc};
-use super::{Sender, Topology, nicks};
+use super::nicks;
+use super::sender::Sender;
+use super::topology::Topology;
 use crate::state::Nick;
 
 const MAX_UNCONFIRMED_PER_PEER: usize = 256;

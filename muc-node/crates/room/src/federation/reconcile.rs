@@ -7,36 +7,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
+use warren_federation::sketch::{OccupantDiff, OccupantSketch, Sketch, fingerprint};
+use warren_federation::wire::Privileges;
 use warren_xmpp::{El, ns};
 
-use super::peering::Peering;
-use super::sketch::{Sketch, fingerprint};
+use super::sender::Sender;
+use super::state::Peering;
 use super::topology::Topology;
-use super::wire::Privileges;
-use super::{Sender, admission, render};
+use super::{admission, render};
 use crate::state::{Affiliations, Nick, Occupant, RoomInfo, RoomView};
 
 /// The minimum number of known occupants for which a room sends the peer a [`Sketch`] (a compact summary of them). With
 /// fewer, the peer's full occupant list is no larger than the sketch.
 const MIN_SKETCH_OCCUPANTS: usize = 2;
-
-/// The `<people/>` element, in which a room summarises which of the recipient's occupants it already knows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct OccupantSketch {
-    pub sketch: Sketch,
-    /// Whether the hash of each occupant in the sketch covers the role and the affiliation. It does if the sending room
-    /// adopts the roles and affiliations that its peers report.
-    pub includes_privileges: bool,
-}
-
-/// The `<changed/>` element: the entries of an [`OccupantSketch`] that are out of date.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct OccupantDiff {
-    /// The checksum of the sketch that this diff refers to.
-    pub checksum: u64,
-    /// The fingerprints of the occupants who have left or changed.
-    pub fingerprints: BTreeSet<u64>,
-}
 
 impl Sender<'_> {
     /// Adds a summary of the occupants known from `peer` to `fmuc`, so that the peer can list only the changes. Adds

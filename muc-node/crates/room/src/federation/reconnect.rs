@@ -13,20 +13,24 @@ mod outdated;
 mod precedence;
 
 use jid::BareJid;
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
 use warren_model::PeeringState;
 
+use super::Federation;
 use super::attachments::offers_files;
 use super::feature::PeerEvent;
-use super::peering::{Event, Peering};
-use super::{Federation, Loss, Sender, Topology};
+use super::sender::Sender;
+use super::state::Peering;
+use super::topology::Topology;
 use crate::io::Site;
 use crate::payload::{Payload, Unlisting};
 use crate::room::Room;
 use crate::state::DecodedRow;
 
 pub use fingerprint::{Fingerprint, matching_peerings, unconfirmed_peerings};
+pub(super) use precedence::SyncPrecedence;
 pub use precedence::precedence_at;
-pub(super) use precedence::{SyncPrecedence, parse_waiting};
 
 /// Whether the room has a paused peering with a room of the site `remote`.
 pub fn is_paused_at(room: &Room, remote: &str) -> bool {
@@ -135,7 +139,7 @@ impl Sender<'_> {
     /// Called after each input. `mark` is the index of its first effect in the outbox.
     pub(crate) fn review_reconnections(&mut self, mark: usize) {
         let is_affected = |peering: &Peering| {
-            peering.precedence.is_in_use() || !matches!(peering.state(), PeeringState::Up | PeeringState::Idle)
+            peering.parts.precedence.is_in_use() || !matches!(peering.state(), PeeringState::Up | PeeringState::Idle)
         };
         let affected = self.room.federation.peerings().filter(|(peer, peering)| {
             is_affected(peering) && peering.is_warren() && self.room.info.has_slow_link(peer)

@@ -14,7 +14,6 @@
 
 mod accept;
 mod access;
-mod allowance;
 mod announce;
 mod ids;
 mod index;
@@ -22,30 +21,31 @@ mod maintenance;
 mod pull;
 mod serve;
 mod session;
-mod signal;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::archive::index::Index;
+use warren_federation::archive::signal::{self, Piece, Response, Signal};
+use warren_federation::records::Record;
 use warren_model::gcra::Gcra;
 use warren_model::{Query, QueryResult, RecordRow, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, Stanza, StanzaError};
 
-use self::announce::Announcer;
-pub(super) use self::ids::RecoveredIds;
-use self::index::Index;
-use self::maintenance::Maintenance;
-use self::pull::Pull;
-use self::serve::Job;
-use self::signal::{Piece, Response, Signal};
+use announce::Announcer;
+use maintenance::Maintenance;
+use pull::Pull;
+use serve::Job;
+
 use super::Federation;
 use super::feature::PeerEvent;
-use super::records::Record;
 use crate::io::{Effect, ReadId};
 use crate::reader::Reader;
 use crate::recovery_call::Call;
+
+pub(super) use ids::RecoveredIds;
 
 /// Whether the room may exchange its archive with a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -239,7 +239,7 @@ impl Federation<'_> {
 
     /// Sends a signal behind all chat.
     fn send_recovery_signal(&mut self, peer: &BareJid, signal: &Signal) {
-        for stanza in signal.to_stanzas(&self.room.info, peer) {
+        for stanza in signal.to_stanzas(self.room.info.jid(), peer, self.room.info.has_slow_link(peer)) {
             self.room.outbox.send_to_peer_as(peer, PeerClass::Preview, stanza);
         }
     }

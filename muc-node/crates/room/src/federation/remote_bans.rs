@@ -10,11 +10,12 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
+use warren_federation::records::Record;
+use warren_federation::wire::{self, BanSignal};
 use warren_model::{Affiliation, Now, RecordRow, RemoteKick, UnixMs};
-use warren_xmpp::{El, ns};
 
-use super::records::Record;
-use super::{Sender, Topology, wire};
+use super::sender::Sender;
+use super::topology::Topology;
 use crate::feature::affiliation::entry_applies_to;
 use crate::io::Site;
 use crate::state::Outbox;
@@ -26,37 +27,6 @@ const MAX_REASON_CHARS: usize = 200;
 const UNTRACKED_BAN_TTL: Duration = Duration::from_hours(1);
 /// The minimum time between two queries about one user.
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
-
-/// The `type` of a `<ban/>` element.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum BanSignal {
-    /// The stanza bans a user, and its sender will report the end of the ban.
-    Tracked,
-    /// The sender asks whether this user is still banned. Only a ban that has ended gets a response.
-    Query(BareJid),
-    /// The ban of this user or domain has ended.
-    Lifted(BareJid),
-}
-
-impl BanSignal {
-    pub(super) fn parse(type_: Option<&str>, jid: Option<BareJid>) -> Option<Self> {
-        match type_? {
-            "tracked" => Some(Self::Tracked),
-            "query" => jid.map(Self::Query),
-            "lifted" => jid.map(Self::Lifted),
-            _ => None,
-        }
-    }
-
-    pub(super) fn to_element(&self) -> El {
-        let (type_, jid) = match self {
-            Self::Tracked => ("tracked", None),
-            Self::Query(jid) => ("query", Some(jid.as_str())),
-            Self::Lifted(jid) => ("lifted", Some(jid.as_str())),
-        };
-        El::ns("ban", ns::WARREN_FMUC).attr("type", type_).attr_opt("jid", jid)
-    }
-}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct RemoteBan {

@@ -3,12 +3,15 @@
 use jid::{BareJid, Jid, ResourceRef};
 use serde_bytes::ByteBuf;
 use smallvec::smallvec;
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
+use warren_federation::wire::{Fmuc, MucUser, Privileges};
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::{Content, PresenceType, Stanza, ns};
 
-use super::peering::{Event, Peering};
-use super::wire::{Fmuc, MucUser, Privileges};
-use super::{Federation, Loss, Topology, admission, nicks};
+use super::state::Peering;
+use super::topology::Topology;
+use super::{Federation, admission, nicks};
 use crate::feature::{leave, nick, presence, role, sanitize_presence};
 use crate::payload::{Cause, Join, Leave, Payload};
 use crate::render::Reflection;

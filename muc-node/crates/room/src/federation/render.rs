@@ -2,12 +2,12 @@
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
+use warren_federation::wire::{self, peer_occupant_jid};
 use warren_model::Role;
 use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, ns};
 
-use super::downstream::peer_occupant_jid;
-use super::policy::Policy;
-use super::{Topology, attachments, wire};
+use super::attachments;
+use super::topology::Topology;
 use crate::mention;
 use crate::payload::{Leave, Message, RoleChange};
 use crate::render::{Item, delay, status_bytes};
@@ -67,7 +67,7 @@ pub(super) fn presence(
 ) -> Bytes {
     let fmuc = fmuc.attr_opt("listed", is_listed.then_some("true"));
     // Warren reads the address from `<fmuc/>`. Omitting its repetition makes up for the bytes of the mark.
-    let omits_jid = is_listed && Policy::of(view.info).expects_warren(&to.to_bare());
+    let omits_jid = is_listed && view.info.policy().expects_warren(&to.to_bare());
     let mut writer =
         StanzaWriter::new(PresenceType::Available).from(view.info.occupant_jid(nick)).raw(content).el(fmuc);
     if is_join {

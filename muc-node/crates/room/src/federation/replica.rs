@@ -8,28 +8,32 @@
 //! outage or a restart, and the primary detects duplicates by their id.
 
 mod persistence;
-pub(super) mod reflection;
+mod reflection;
 mod repeats;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
+use warren_federation::wire::{self, Fmuc};
 use warren_model::files::FileId;
 use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq, UnixMs};
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
+use super::Federation;
 use super::attachments::{self, FileSource};
-use super::peering::{Event, Peering};
-use super::policy::Policy;
+use super::sender::Sender;
+use super::state::Peering;
 use super::topology::Topology;
-use super::wire::{self, Fmuc};
-use super::{Federation, Loss, Sender};
 use crate::feature::{self, message};
 use crate::ids::MessageDigest;
 use crate::io::{ReadId, Site};
 use crate::render::delay;
 use crate::state::{Delivery, Nick, Occupants, RoomInfo, has_elapsed};
+
+pub(super) use reflection::{file_source, is_reflected_or_restored, is_reordered_subject, reflected_stanza_id};
 
 /// The maximum number of messages that wait for the primary room to reflect them (send them back).
 const MAX_PENDING_MESSAGES: usize = 1000;
@@ -422,7 +426,7 @@ fn current_nick_of(occupants: &Occupants, downstream: Option<&BareJid>, user: &J
 /// Returns two timeouts for a message that the primary room has not sent back. After the first, the replica assumes
 /// that the connection is lost and joins the primary again. After the second, it stops waiting for the message.
 fn replica_timeouts(info: &RoomInfo) -> (Duration, Duration) {
-    let policy = Policy::of(info);
+    let policy = info.policy();
     let primary = policy.uplink_candidates().next();
     let timeout = primary.map(|peer| policy.peer_timers(peer).ack_timeout).unwrap_or_default();
     (timeout, timeout * REFLECTION_TIMEOUT_FACTOR)

@@ -4,13 +4,18 @@
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_federation::gap::Gap;
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
+use warren_federation::wire;
 use warren_model::backlog::DeletedBacklog;
 use warren_model::fault::injected;
 use warren_model::{Direction, LogKind, LogRow, Seq};
 use warren_xmpp::{El, ns};
 
-use super::peering::{Event, Peering};
-use super::{Federation, Gap, Loss, Sender, wire};
+use super::Federation;
+use super::sender::Sender;
+use super::state::Peering;
 use crate::payload::Payload;
 use crate::state::{Catchup, DecodedRow, Target};
 
@@ -118,7 +123,7 @@ impl Federation<'_> {
                 .room
                 .federation
                 .peering(peer)
-                .is_some_and(|it| it.skips(&logged.row) || it.covered.contains(logged, self.room.info.jid()));
+                .is_some_and(|it| it.skips(&logged.row) || it.parts.covered.contains(logged, self.room.info.jid()));
         if is_skipped || self.room.federation.peer_already_has(peer, logged) && !include_own {
             return;
         }

@@ -1,9 +1,12 @@
 //! The half of the protocol that sends to peers and keeps track of what they have.
 
+use warren_federation::policy::Policy;
 use warren_model::Now;
 
-use super::policy::Policy;
-use super::{Federation, FederationState, PeerFeatures, Topology};
+use super::Federation;
+use super::feature::PeerFeatures;
+use super::state::FederationState;
+use super::topology::Topology;
 use crate::room::Room;
 use crate::state::{Affiliations, Delivery, Occupants, Outbox, RoomInfo, RoomLog, RoomView, TestHooks};
 
@@ -46,7 +49,7 @@ impl<'a> SenderParts<'a> {
 
 impl<'a> Sender<'a> {
     pub(super) fn policy(&self) -> Policy<'a> {
-        Policy::of(self.room.info)
+        self.room.info.policy()
     }
 
     pub(super) fn topology(&self) -> Topology<'_> {

@@ -8,7 +8,6 @@ use warren_xmpp::form::{Field, FieldExt, FieldType, field};
 use warren_xmpp::ns;
 
 use super::on_demand::check_upstream_access;
-use super::policy::Policy;
 use super::state::FederationState;
 use crate::feature::settings::{ControlledBy, Kind, Setting};
 use crate::state::RoomInfo;
@@ -66,11 +65,11 @@ pub(crate) fn shared_rooms_field(info: &RoomInfo, federation: &FederationState) 
         return None;
     }
     let is_peered = |peer: &&BareJid| !matches!(federation.peering_state(peer), None | Some(PeeringState::Rejected));
-    let preferred = Policy::of(info).uplink_candidates().filter(|peer| Policy::of(info).is_allowed_peer(peer)).take(1);
+    let preferred = info.policy().uplink_candidates().filter(|peer| info.policy().is_allowed_peer(peer)).take(1);
     let others = federation
         .peers()
         .filter(is_peered)
-        .filter(|peer| Policy::of(info).allows_downlink_from(peer) || federation.has_uplink_to(peer));
+        .filter(|peer| info.policy().allows_downlink_from(peer) || federation.has_uplink_to(peer));
     let mut rooms: Vec<&BareJid> = preferred.chain(others).collect();
     rooms.sort_unstable();
     rooms.dedup();

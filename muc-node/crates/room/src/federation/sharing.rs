@@ -17,199 +17,41 @@ mod access;
 mod adoption;
 pub(crate) mod all_sites;
 mod checks;
-pub mod copy;
 mod delegation;
 mod ending;
+mod follow;
 mod hub_change;
 mod invitations;
 mod offers;
 mod remote_owners;
 mod restore;
 mod restriction;
-pub(super) mod signal;
 mod snapshot;
 mod state_recovery;
-mod terms;
 
-pub(crate) use delegation::{Delegation, SiteTerms};
-pub(crate) use offers::Offers;
-
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use bytes::Bytes;
 use jid::{BareJid, Jid};
-use serde::{Deserialize, Serialize};
+use warren_federation::records::Record;
+use warren_federation::sharing::shares::{Shares, Source};
+use warren_federation::sharing::signal::{MAX_ID_CHARS, Signal, element, presence, truncate, version_of};
+use warren_federation::sharing::terms;
+use warren_federation::versioned::{Retry, Version};
+use warren_federation::wire::{self, Control, Fmuc};
+use warren_model::RecordRow;
 use warren_model::conversation::is_conversation;
-use warren_model::{PeerConfig, RecordRow, Seq};
-use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter};
+use warren_xmpp::{El, Kind, Stanza};
 
-use self::ending::{Detachment, LocalAccess};
-use self::signal::{Header, MAX_ID_CHARS, Signal, element, version_of};
-use self::snapshot::{Notes, SavedSnapshot};
-use super::control::Control;
+use snapshot::SavedSnapshot;
+
+use super::Federation;
 use super::feature::PeerFeature;
-use super::records::Record;
-use super::versioned::{Retry, Version};
-use super::wire::Fmuc;
-use super::{Federation, Topology, wire};
+use super::topology::Topology;
 
-/// Why a site has a copy.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum CopyKind {
-    /// The site subscribes to its hub's rooms. The copy has the name of its source.
-    Followed,
-    /// A user of the site, or of a site beyond it, was invited. The copy is called `NAME%DOMAIN`.
-    Invited,
-}
-
-impl CopyKind {
-    fn is_accepted_from(self, peer: &PeerConfig) -> bool {
-        match self {
-            Self::Followed => peer.subscribe,
-            Self::Invited => peer.shares_user_rooms,
-        }
-    }
-}
-
-/// The room that a copy follows.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct Source {
-    room: BareJid,
-    kind: CopyKind,
-    /// Distinguishes the source from a later room at its address. `None` until an offer is complete.
-    session: Option<String>,
-    /// The session of the original room, if the source is itself a copy.
-    #[serde(default)]
-    origin: Option<String>,
-    /// The id of the last complete offer or withdrawal.
-    offer: Option<String>,
-    is_withdrawn: bool,
-    /// Set while the copy is withdrawn.
-    #[serde(default)]
-    local_access: Option<LocalAccess>,
-    #[serde(default)]
-    detachment: Option<Detachment>,
-    /// The log position that the source had confirmed when the last peering with it was deleted.
-    #[serde(default)]
-    confirmed_through: Option<Seq>,
-    /// The serial number of the last invitation that the copy has handled.
-    last_invitation: u64,
-    /// The invitees whom this site cannot reach, with the reasons, until the source has acknowledged them.
-    undelivered: BTreeMap<BareJid, String>,
-    #[serde(default)]
-    notes: Notes,
-    /// The start of the versions that the current offer overrides. A later offer with that start follows the same loss.
-    #[serde(default)]
-    overrides_after: Option<Version>,
-    /// The room on a hub that this site has given up, until another hub's offer has arrived.
-    #[serde(default)]
-    former: Option<BareJid>,
-    /// The users whom remote owners have banned here, each with that owner, until the source has decided.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    queued_bans: BTreeMap<BareJid, BareJid>,
-}
-
-impl Source {
-    fn version(&self) -> Version {
-        self.offer.as_deref().and_then(version_of).unwrap_or(Version::NONE)
-    }
-
-    /// The session of the original room.
-    fn original(&self) -> Option<&String> {
-        self.origin.as_ref().or(self.session.as_ref())
-    }
-
-    /// Whether the sender of `header` is the room that the copy follows, or relays the same original.
-    fn is_same_room(&self, header: &Header) -> bool {
-        self.session.is_none()
-            || self.session == header.session
-            || self.original() == header.origin.as_ref().or(header.session.as_ref())
-    }
-
-    /// Whether the copy has stopped joining its source.
-    fn is_cut_off(&self) -> bool {
-        matches!(self.detachment, Some(Detachment::Lost | Detachment::Released))
-    }
-}
-
-/// The access that offers have granted. It is a record instead of a part of the configuration, where an earlier release
-/// would drop it when it rewrites the row.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Shares {
-    source: Option<Source>,
-    /// The domains of the peers with which invitations have shared the room.
-    invited: BTreeSet<Box<str>>,
-    /// An invitation has shared the room, and it still has members on other sites, even if no route leads to them.
-    #[serde(default)]
-    follows_members: bool,
-    /// Set in the copy on a standby hub.
-    #[serde(default)]
-    delegation: Option<Delegation>,
-    /// The version of the last restriction from the source's standby.
-    #[serde(default)]
-    restricted_at: Version,
-}
-
-impl Record for Shares {
-    const KIND: &str = "shares";
-}
-
-impl Shares {
-    pub(crate) fn from_records(rows: &[RecordRow]) -> Self {
-        Self::restore(rows).next().map(|(_, shares)| shares).unwrap_or_default()
-    }
-
-    fn active_source(&self) -> Option<&Source> {
-        self.source.as_ref().filter(|source| !source.is_withdrawn)
-    }
-
-    /// The room that controls this one's settings, if this is a copy.
-    pub(crate) fn source(&self) -> Option<&BareJid> {
-        self.active_source().map(|source| &source.room)
-    }
-
-    /// Whether the room is a copy, or was one until a withdrawal.
-    pub(crate) fn is_copy(&self) -> bool {
-        self.source.is_some()
-    }
-
-    /// Whether this is a copy of a room that another site's user has created. Only its members have access.
-    pub(crate) fn is_invited_copy(&self) -> bool {
-        self.source.as_ref().is_some_and(|source| source.kind == CopyKind::Invited)
-    }
-
-    /// Whether this is a copy that has lost its connection to the original room, and waits for it to return.
-    pub(crate) fn is_detached(&self) -> bool {
-        self.active_source().is_some_and(|source| source.detachment.is_some())
-    }
-
-    /// Whether this is a detached copy that has stopped joining its source.
-    pub(super) fn is_cut_off(&self) -> bool {
-        self.active_source().is_some_and(Source::is_cut_off)
-    }
-
-    /// The log position after which a new peering with the source must resend.
-    pub(super) fn confirmed_through(&self) -> Option<Seq> {
-        self.source.as_ref()?.confirmed_through
-    }
-
-    /// Whether the source is an original room that no manifest declares.
-    pub(super) fn follows_created_room(&self) -> bool {
-        self.source.as_ref().is_some_and(|source| source.notes.is_created)
-    }
-
-    /// Whether an invitation lets `peer` join.
-    pub(super) fn admits(&self, peer: &PeerConfig) -> bool {
-        peer.shares_user_rooms && self.invited.contains(&peer.domain)
-    }
-
-    /// Whether `peer` hosts the source, and this site no longer accepts such rooms from it.
-    pub(super) fn has_lapsed_with(&self, peer: &PeerConfig) -> bool {
-        self.active_source()
-            .is_some_and(|it| *it.room.domain().as_str() == *peer.domain && !it.kind.is_accepted_from(peer))
-    }
-}
+pub use ending::response_from_tombstone;
+pub(super) use follow::report_of_absence;
+pub(super) use offers::Offers;
+pub(crate) use remote_owners::has_site_ban;
 
 /// The progress of the offers that a room receives.
 #[derive(Debug, Default)]
@@ -392,7 +234,7 @@ impl Federation<'_> {
             self.room.federation.sharing.probes.hurry(self.now.mono);
             self.room.federation.sharing.ban_requests.hurry(self.now.mono);
         }
-        if all_sites::destination(&self.room.info) == Some(domain) {
+        if self.room.info.policy().destination() == Some(domain) {
             self.room.federation.sharing.move_request.hurry(self.now.mono);
         }
     }
@@ -443,15 +285,4 @@ impl Topology<'_> {
         self.info.site().peers.get(peer.domain().as_str()).is_some_and(|peer| !peer.suspended)
             && !is_conversation(self.info.jid())
     }
-}
-
-fn presence(room: &BareJid, peer: &BareJid, id: Option<&str>, fmuc: El) -> Bytes {
-    StanzaWriter::new(PresenceType::Available).from(room.as_str()).id(id).el(fmuc).finish().to(peer)
-}
-
-/// The maximum length of an invitation's reason, and of another site's explanation for a refusal.
-const MAX_REASON_CHARS: usize = 300;
-
-fn truncate(text: &str, max_chars: usize) -> String {
-    text.chars().take(max_chars).collect()
 }

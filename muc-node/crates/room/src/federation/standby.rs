@@ -13,36 +13,19 @@ mod position;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{PeerConfig, PeeringState, RecordRow};
-use warren_xmpp::ChildRef;
+use warren_federation::wire::StandbySignal;
+use warren_model::{PeeringState, RecordRow};
 
-use self::failback::Failback;
-use self::failover::Failover;
-pub(super) use self::failover::PROBE_ID;
-pub(super) use self::position::Covered;
+use failback::Failback;
+use failover::Failover;
+
+use super::Federation;
 use super::feature::PeerEvent;
-use super::policy::Policy;
-use super::{Federation, FederationState, Topology};
+use super::state::FederationState;
+use super::topology::Topology;
 
-/// The exchange that precedes a ship's move to another upstream room. It is far smaller than a join, and leaves no state.
-#[derive(Clone, Debug, PartialEq)]
-pub(super) enum Signal {
-    Probe,
-    /// A standby names the session of the original room.
-    Ready {
-        origin: Option<String>,
-    },
-}
-
-impl Signal {
-    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
-        match element.name {
-            "probe" => Some(Self::Probe),
-            "ready" => Some(Self::Ready { origin: element.attr("origin").map(String::from) }),
-            _ => None,
-        }
-    }
-}
+pub(super) use failover::PROBE_ID;
+pub(super) use position::Covered;
 
 #[derive(Debug, Default)]
 pub(super) struct StandbyState {
@@ -79,10 +62,10 @@ impl Federation<'_> {
         }
     }
 
-    pub(super) fn handle_standby_signal(&mut self, peer: &BareJid, signal: &Signal) {
+    pub(super) fn handle_standby_signal(&mut self, peer: &BareJid, signal: &StandbySignal) {
         match signal {
-            Signal::Probe => self.handle_probe(peer),
-            Signal::Ready { origin } => self.handle_ready(peer, origin.as_deref()),
+            StandbySignal::Probe => self.handle_probe(peer),
+            StandbySignal::Ready { origin } => self.handle_ready(peer, origin.as_deref()),
         }
     }
 
@@ -103,40 +86,6 @@ impl FederationState {
     pub(super) fn came_from(&self, ingress: Option<&BareJid>, peer: &BareJid) -> bool {
         let failover = &self.standby.failover;
         ingress.is_some_and(|ingress| ingress == peer || failover.is_upstream(ingress) && failover.is_upstream(peer))
-    }
-}
-
-impl<'a> Policy<'a> {
-    /// Whether `peer` is on this hub's standby.
-    pub(super) fn is_own_standby(self, peer: &BareJid) -> bool {
-        self.config_of(peer).is_some_and(PeerConfig::is_standby)
-    }
-
-    /// Whether this site and that of `peer` are a hub and its standby, in either order.
-    pub(super) fn is_standby_pair(self, peer: &BareJid) -> bool {
-        self.config_of(peer).is_some_and(|config| config.is_standby() || config.is_primary())
-    }
-
-    /// Whether this site and that of `peer` are a ship and the standby, in either order.
-    pub(super) fn is_reserve(self, peer: &BareJid) -> bool {
-        self.info.standby() == Some(peer) || self.info.primary().is_some_and(|hub| hub != peer)
-    }
-
-    /// Whether this site is a standby, has one, or follows a hub that has one.
-    pub(super) fn is_in_standby_fleet(self) -> bool {
-        self.info.site().peers.values().any(|peer| peer.standby.is_some())
-    }
-
-    /// Whether the site of `peer` vouches for `user` more specifically than any other, apart from a hub's standby.
-    pub(super) fn is_site_of(self, peer: &BareJid, user: &BareJid) -> bool {
-        let rank = |config: &PeerConfig| config.vouch.specificity(user.domain().as_str());
-        let Some(own) = self.config_of(peer) else { return false };
-        let mut others = self.info.site().peers.values().filter(|it| it.domain != own.domain && !it.is_standby());
-        rank(own).is_some() && others.all(|other| rank(other) < rank(own))
-    }
-
-    fn config_of(self, peer: &BareJid) -> Option<&'a PeerConfig> {
-        self.info.site().peers.get(peer.domain().as_str())
     }
 }
 

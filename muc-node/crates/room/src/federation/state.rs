@@ -7,6 +7,12 @@ use std::ops::RangeBounds;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::gap::GapStatus;
+use warren_federation::health::PeeringHealth;
+use warren_federation::peering::{self, Gaps};
+use warren_federation::records::Record;
+use warren_federation::seen::SeenMessages;
+use warren_federation::wire::{self, Fmuc};
 use warren_model::{
     ArchiveRef, Direction, FmucKeyRow, LogRow, Now, PeeringRow, PeeringState, PeeringStatus, RecordRow, Row, Seq,
 };
@@ -15,32 +21,38 @@ use warren_xmpp::{El, ns};
 use super::continuity::Continuity;
 use super::conversation::Conversation;
 use super::disclosure::Disclosure;
-use super::early::Overtaking;
-use super::gap::GapStatus;
-use super::health::PeeringHealth;
+use super::early::{EarlyCopies, Overtaking};
 use super::held::HeldMessages;
 use super::lineage::Lineage;
 use super::listings::Listings;
 use super::outage::Outages;
-use super::peering::{Gaps, Peering};
-use super::policy::Policy;
 use super::receipts::Receipts;
-use super::records::Record;
+use super::reconnect::SyncPrecedence;
 use super::recovery::RecoveredIds;
 use super::remote_bans::RemoteBans;
 use super::replica::ReplicaQueue;
-use super::seen::SeenMessages;
 use super::sharing::Sharing;
-use super::standby::StandbyState;
+use super::standby::{Covered, StandbyState};
+use super::summary::Summary;
 use super::unheard::RecentReports;
-use super::wire::{self, Fmuc};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Delivery, Outbox, RoomInfo};
+
+pub(super) type Peering = peering::Peering<PeerParts>;
+
+/// What the parts keep for each peering. It is created and deleted with the peering.
+#[derive(Clone, Debug, Default)]
+pub(super) struct PeerParts {
+    pub precedence: SyncPrecedence,
+    pub summary: Summary,
+    pub covered: Covered,
+    pub early: EarlyCopies,
+}
 
 /// A room's peerings, and the messages that it tracks across sites.
 #[derive(Debug, Default)]
 pub(crate) struct FederationState {
-    peerings: BTreeMap<BareJid, Peering>,
+    pub(super) peerings: BTreeMap<BareJid, Peering>,
     /// The ids of recently logged messages, for deduplication.
     pub(super) seen: SeenMessages,
     pub(super) recovered: RecoveredIds,
@@ -256,7 +268,7 @@ impl FederationState {
     /// Called when the room is created. If it was created on demand to mirror an upstream room, starts the timeout for
     /// that room's response to the first join.
     pub(crate) fn start_upstream_timeout(&mut self, info: &RoomInfo, now: Now) {
-        let policy = Policy::of(info);
+        let policy = info.policy();
         self.upstream_deadline =
             policy.on_demand_target().map(|upstream| now.mono + policy.peer_timers(upstream).ack_timeout * 2);
     }

@@ -14,35 +14,33 @@
 //! - `signal`: the elements between sites
 //! - `site_list`: the sites behind the peers
 
-mod answers;
-mod estimate;
 mod files;
-mod ledger;
 mod messages;
-pub(crate) mod report;
 mod review;
-pub(crate) mod signal;
+mod routes;
 mod site_list;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::records::Record;
+use warren_federation::status::answers::Answers;
+use warren_federation::status::estimate::{self, Progress};
+use warren_federation::status::ledger::Ledger;
+use warren_federation::status::report::{Report, State};
+use warren_federation::status::signal::{Answer, Question, Signal};
+use warren_federation::wire::{self, Fmuc};
 use warren_model::{Direction, PeeringState, QueryResult, RecordRow, Seq};
 use warren_xmpp::{El, Head, Stanza, ns};
 
+use files::LocalFiles;
+use messages::{Messages, Refusals};
+use routes::Routes;
+
 use super::feature::{PeerEvent, PeerFeature, SyncStart};
-use super::records::Record;
-use super::wire::{self, Fmuc};
 use crate::io::ReadId;
 use crate::state::{DecodedRow, Outbox};
-use answers::Answers;
-use estimate::Progress;
-use files::LocalFiles;
-use ledger::Ledger;
-use messages::{Messages, Refusals};
-use report::{Report, Routes, State};
-use signal::{Answer, Question, Signal};
 
 /// A further message replaces the one that was requested first.
 pub(crate) const MAX_WATCHES_PER_CLIENT: usize = 64;
@@ -227,7 +225,7 @@ impl PeerFeature<'_, DeliveryStatus> {
 
     /// Advances the peer's watermark. Every peer acknowledges every message, so this must not visit other peers.
     pub(super) fn record_status_ack(&mut self, peer: &BareJid, seq: Seq, fmuc: &Fmuc) {
-        let in_transit = self.room.federation.peering(peer).map_or(0, super::Peering::unacknowledged);
+        let in_transit = self.room.federation.peering(peer).map_or(0, super::state::Peering::unacknowledged);
         let has_backlog = in_transit >= estimate::MIN_BACKLOG_STANZAS || self.room.delivery.is_syncing(peer);
         let status = &mut *self.state;
         // A join can come from a room that has lost its data, or that has been rolled back to an earlier release.
@@ -293,7 +291,7 @@ impl PeerFeature<'_, DeliveryStatus> {
     }
 
     fn handle_status_answer(&mut self, peer: &BareJid, answer: &Answer) {
-        let passed = report::passed_position(self.room, peer);
+        let passed = routes::passed_position(self.room, peer);
         let state = self.room.federation;
         let lasting = answer.items.iter().filter_map(|(id, states)| {
             let message = self.state.messages.logged(id)?;

@@ -9,38 +9,20 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::peering::Event;
+use warren_federation::wire::{self, Announcement, SummaryOffer};
 use warren_model::conversation::is_conversation;
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::Content;
 
-use super::announcements::Announcement;
-use super::peering::{Event, Peering};
-use super::{Federation, FederationState, Sender, Topology, wire};
+use super::Federation;
+use super::sender::Sender;
+use super::state::{FederationState, Peering};
+use super::topology::Topology;
 use crate::io::Site;
 use crate::payload::Message;
 
 const TOTAL_INTERVAL: Duration = Duration::from_mins(1);
-
-/// The attribute `summary` of a downstream room's `<peering/>`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SummaryOffer {
-    /// The upstream site's configuration decides.
-    Accepted,
-    Requested,
-}
-
-impl SummaryOffer {
-    pub(super) fn as_str(self) -> &'static str {
-        match self {
-            Self::Accepted => "accept",
-            Self::Requested => "request",
-        }
-    }
-
-    pub(super) fn parse(text: &str) -> Option<Self> {
-        [Self::Accepted, Self::Requested].into_iter().find(|offer| offer.as_str() == text)
-    }
-}
 
 /// The summary of one peering since its last sync.
 #[derive(Clone, Debug, Default)]
@@ -64,11 +46,11 @@ fn is_configured(site: &Site, peer: &BareJid) -> bool {
 
 impl FederationState {
     fn introduced(&self, peer: &BareJid) -> Option<&BTreeSet<u64>> {
-        self.peering(peer)?.summary.introduced.as_ref()
+        self.peering(peer)?.parts.summary.introduced.as_ref()
     }
 
     fn introduced_mut(&mut self, peer: &BareJid) -> Option<&mut BTreeSet<u64>> {
-        self.peering_mut(peer)?.summary.introduced.as_mut()
+        self.peering_mut(peer)?.parts.summary.introduced.as_mut()
     }
 
     /// Whether the downstream room `peer` gets a summary instead of all occupants.
@@ -106,7 +88,9 @@ impl<'a> Topology<'a> {
     /// The number of people on other sites who are not among this room's occupants.
     pub(crate) fn unlisted_occupants(self) -> usize {
         let Some(upstream) = self.warren_upstream() else { return 0 };
-        let Some(total) = self.state.peering(upstream).and_then(|peering| peering.summary.total) else { return 0 };
+        let Some(total) = self.state.peering(upstream).and_then(|peering| peering.parts.summary.total) else {
+            return 0;
+        };
         (total as usize).saturating_sub(self.occupants.sessions_of_peer(upstream))
     }
 
@@ -124,7 +108,7 @@ impl<'a> Topology<'a> {
     /// Whether the upstream room `peer` will ignore a sketch of its occupants, judging by its last response.
     pub(super) fn expects_summary_from(self, peer: &BareJid) -> bool {
         is_configured(self.info.site(), peer)
-            && self.state.peering(peer).is_some_and(|peering| peering.summary.total.is_some())
+            && self.state.peering(peer).is_some_and(|peering| peering.parts.summary.total.is_some())
     }
 }
 
@@ -157,13 +141,13 @@ impl Sender<'_> {
             None => false,
         };
         let had_full_presence =
-            |peering: &Peering| peering.summary.accepts_totals && peering.summary.introduced.is_none();
+            |peering: &Peering| peering.parts.summary.accepts_totals && peering.parts.summary.introduced.is_none();
         if is_summarised && self.room.federation.peering(peer).is_some_and(had_full_presence) {
             self.room.federation.listings.introduce_all(self.room.outbox);
         }
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             let introduced = is_summarised.then(BTreeSet::new);
-            peering.summary = Summary { accepts_totals: offer.is_some(), introduced, total: None };
+            peering.parts.summary = Summary { accepts_totals: offer.is_some(), introduced, total: None };
         }
     }
 
@@ -192,7 +176,7 @@ impl Sender<'_> {
     /// presence needs one only if this room itself gets a summary.
     pub(super) fn take_total(&mut self, peer: &BareJid) -> Option<Announcement> {
         let unlisted = self.topology().unlisted_occupants();
-        let summary = &mut self.room.federation.peering_mut(peer)?.summary;
+        let summary = &mut self.room.federation.peering_mut(peer)?.parts.summary;
         if !summary.accepts_totals || summary.introduced.is_none() && summary.total.is_none() && unlisted == 0 {
             return None;
         }
@@ -207,7 +191,7 @@ impl Sender<'_> {
         if let Some(peering) = self.room.federation.peering_mut(peer)
             && peering.direction() == Direction::Uplink
         {
-            peering.summary.total = total;
+            peering.parts.summary.total = total;
             self.schedule_totals();
         }
     }
@@ -215,7 +199,7 @@ impl Sender<'_> {
     /// Called when the number of people may have changed. All peerings share one timer.
     pub(super) fn schedule_totals(&mut self) {
         let state = &mut *self.room.federation;
-        let any = |test: fn(&Summary) -> bool| state.peerings().any(|(_, peering)| test(&peering.summary));
+        let any = |test: fn(&Summary) -> bool| state.peerings().any(|(_, peering)| test(&peering.parts.summary));
         if state.totals_due.is_none() && any(|summary| summary.accepts_totals) && any(|summary| summary.total.is_some())
         {
             state.totals_due = Some(self.now.mono + TOTAL_INTERVAL);

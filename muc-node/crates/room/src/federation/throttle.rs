@@ -7,11 +7,13 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::peering::{DeferredResponse, Event};
+use warren_federation::reason::JoinRefusal;
 use warren_model::{PeeringState, Row};
-use warren_xmpp::Stanza;
 
-use super::peering::{Event, Peering};
-use super::{Federation, JoinRefusal, Sender};
+use super::Federation;
+use super::sender::Sender;
+use super::state::Peering;
 use crate::state::Outbox;
 
 /// How much unread data a peer may have, measured as the estimated time that it needs to read that data. Above this
@@ -20,16 +22,6 @@ const BURST_ALLOWANCE: Duration = Duration::from_secs(10);
 /// The maximum number of peerings between this room and the rooms of one remote domain. A peering still counts after
 /// the remote room has left, because its resume position is kept.
 const MAX_PEERINGS_PER_SERVICE: usize = 10;
-
-/// A response to a peer's join that is postponed because too much was sent to that peer's domain recently.
-#[derive(Clone, Debug)]
-pub(super) enum DeferredResponse {
-    /// The newest join of a Warren peer, to be handled later. It replaces any earlier one, because a Warren peer joins
-    /// on behalf of all its users at once.
-    Join(Box<Stanza>),
-    /// One response to all the joins that an Openfire peer has sent in the meantime.
-    OpenfireJoins,
-}
 
 /// The key of a peer's rate limit. It is the peer's domain, so all rooms of that domain share one limit.
 fn service_jid(peer: &BareJid) -> Jid {

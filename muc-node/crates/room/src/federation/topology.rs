@@ -4,12 +4,11 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourceRef};
+use warren_federation::policy::Policy;
 use warren_model::{Flavour, FlavourHint, Now, OutagePolicy, PeeringStatus, Seq};
 use warren_xmpp::{IqType, Kind, Stanza, ns};
 
-use super::peering::Peering;
-use super::policy::Policy;
-use super::state::FederationState;
+use super::state::{FederationState, Peering};
 use super::{openfire, replica};
 use crate::state::{Delivery, Home, Nick, Occupant, Occupants, RoomInfo, RoomLog};
 
@@ -27,7 +26,7 @@ impl<'a> Topology<'a> {
     }
 
     pub(super) fn policy(self) -> Policy<'a> {
-        Policy::of(self.info)
+        self.info.policy()
     }
 
     /// Whether a stanza is federation traffic: it comes from a known peer room, or it carries `<fmuc/>` and is not from

@@ -2,13 +2,14 @@
 //! another when their site switches to a different upstream room.
 
 use jid::{BareJid, Jid, ResourceRef};
+use warren_federation::reason::PeeringReason;
+use warren_federation::wire::{self, Announcement, Fmuc, is_join};
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::{El, PresenceType, Stanza, ns};
 
-use super::announcements::Announcement;
-use super::peering::Peering;
-use super::wire::{self, Fmuc};
-use super::{Federation, PeeringReason, Sender, is_join};
+use super::Federation;
+use super::sender::Sender;
+use super::state::Peering;
 use crate::payload::Cause;
 
 impl Federation<'_> {

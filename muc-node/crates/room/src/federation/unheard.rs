@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_xmpp::{ChildRef, El, ns};
+use warren_federation::wire::{self, Outcome, Unheard};
 
-use super::{Sender, wire};
+use super::sender::Sender;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// The minimum time between two equal reports about one user.
@@ -17,65 +17,18 @@ const REPORT_INTERVAL: Duration = Duration::from_mins(5);
 /// The maximum number of reports within [`REPORT_INTERVAL`]. Further ones are dropped.
 const MAX_RECENT_REPORTS: usize = 256;
 
-/// What the refusing room has done with a user's messages.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Outcome {
-    /// It holds them until its `vouch` setting covers the user.
-    Held,
-    Dropped,
-    /// It has published the messages that it held.
-    Published,
-}
-
-impl Outcome {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Held => "held",
-            Self::Dropped => "dropped",
-            Self::Published => "published",
-        }
-    }
-}
-
-/// A parsed `<unheard/>` element.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Unheard {
-    user: Jid,
-    /// The refusing room.
-    by: BareJid,
-    outcome: Outcome,
-}
-
-impl Unheard {
-    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
-        let type_ = element.attr("type")?;
-        let outcome =
-            [Outcome::Held, Outcome::Dropped, Outcome::Published].into_iter().find(|o| o.as_str() == type_)?;
-        Some(Self {
-            user: Jid::new(&element.attr("jid")?).ok()?,
-            by: BareJid::new(&element.attr("by")?).ok()?,
-            outcome,
-        })
-    }
-
-    fn to_element(&self) -> El {
-        let element = El::ns("unheard", ns::WARREN_FMUC).attr("type", self.outcome.as_str());
-        element.attr("jid", self.user.as_str()).attr("by", self.by.as_str())
-    }
-
-    fn wording(&self) -> Wording {
-        let site = self.by.domain();
-        let text = match self.outcome {
-            Outcome::Held => format!(
-                "Users at {site} do not see your messages, because that site does not accept users of {} from here. \
-                 It shows them if its administrator allows that within a week.",
-                self.user.domain()
-            ),
-            Outcome::Dropped => format!("Users at {site} do not see your messages, because that site refuses them."),
-            Outcome::Published => format!("Users at {site} now see your messages, including those that were held."),
-        };
-        Wording::new(&text, Fact::new(self.outcome.as_str()).site(site.as_str()))
-    }
+fn wording(report: &Unheard) -> Wording {
+    let site = report.by.domain();
+    let text = match report.outcome {
+        Outcome::Held => format!(
+            "Users at {site} do not see your messages, because that site does not accept users of {} from here. \
+             It shows them if its administrator allows that within a week.",
+            report.user.domain()
+        ),
+        Outcome::Dropped => format!("Users at {site} do not see your messages, because that site refuses them."),
+        Outcome::Published => format!("Users at {site} now see your messages, including those that were held."),
+    };
+    Wording::new(&text, Fact::new(report.outcome.as_str()).site(site.as_str()))
 }
 
 /// The reports that this room has recently sent or shown, each with the time until which it is not repeated.
@@ -123,7 +76,7 @@ impl Sender<'_> {
             if self.room.federation.unheard.admit(&Unheard { by: peer.clone(), ..report.clone() }, self.now.mono) {
                 let info = self.room.info;
                 for session in &occupant.sessions {
-                    let wording = report.wording();
+                    let wording = wording(&report);
                     notice::send(info, self.room.outbox, &session.jid, NoticeKind::Unheard, &report.by, wording);
                 }
             }

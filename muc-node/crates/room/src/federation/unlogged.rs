@@ -1,15 +1,15 @@
 //! Federation traffic that bypasses the room log: private messages (XEP-0289 5.6) and kicks (5.5).
 
 use jid::{BareJid, Jid};
+use warren_federation::wire::{self, Fmuc, peer_occupant_jid};
 use warren_model::PeeringState;
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
-use super::downstream::peer_occupant_jid;
+use super::Federation;
 use super::receipts::Envelope;
-use super::wire::{self, Fmuc};
-use super::{Federation, Sender};
-use crate::feature::private::{self, PrivateMessage};
-use crate::feature::{NO_PRIVATE_MESSAGES, sanitize_message};
+use super::sender::Sender;
+use crate::feature::message::sanitize_message;
+use crate::feature::private::{self, NOT_ALLOWED as NO_PRIVATE_MESSAGES, PrivateMessage};
 use crate::payload::Leave;
 use crate::state::{Home, Nick, Occupant, Refusal};
 

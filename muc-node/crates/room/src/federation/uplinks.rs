@@ -5,10 +5,11 @@
 //! the other, so it has only one upstream room at a time.
 
 use jid::BareJid;
+use warren_federation::peering::Event;
 use warren_model::{Direction, PeeringState};
 
 use super::Federation;
-use super::peering::{Event, Peering};
+use super::state::Peering;
 
 impl Federation<'_> {
     /// Leaves the upstream rooms if no local or downstream occupant remains. Skips an upstream room if the

@@ -2,20 +2,21 @@
 //! node.
 
 use jid::{BareJid, Jid, ResourceRef};
+use warren_federation::peering::{DeferredResponse, Event, JoinRequest};
+use warren_federation::reason::{JoinRefusal, Loss};
+use warren_federation::sketch::OccupantDiff;
+use warren_federation::wire::{self, Announcement, Fmuc, Privileges};
 use warren_model::fault::injected;
 use warren_model::{Direction, Flavour, PeeringState, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, Stanza, ns};
 
-use super::announcements::Announcement;
 use super::feature::{PeerEvent, SyncStart, send_control_as};
-use super::peering::{Event, JoinRequest, Peering};
 use super::position::Start;
-use super::reconcile::{self, OccupantDiff};
-use super::throttle::{self, DeferredResponse};
+use super::sender::Sender;
+use super::state::Peering;
 use super::topology::Topology;
-use super::wire::{self, Fmuc, Privileges};
-use super::{Federation, JoinRefusal, Loss, Sender, admission, seen};
+use super::{Federation, admission, reconcile, seen, throttle};
 use crate::notice;
 use crate::payload::HistoryLimits;
 use crate::room::Room;
@@ -75,7 +76,7 @@ impl Federation<'_> {
         if let Some(position) = position {
             peering.rewind(position, &mut self.room.outbox);
         }
-        peering.covered = covered;
+        peering.parts.covered = covered;
         let rx_last = peering.accept_join(join, now);
         let is_newest = peering.advance_newest_join(fmuc.sync, fmuc.extensions.time);
         let warren = peering.is_warren();

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid, ResourceRef};
+use warren_federation::policy::peers_for_user;
 use warren_model::groups::GUEST_PREFIX;
 use warren_model::people::Lookup;
 use warren_model::{Affiliation, Vouch};
@@ -12,7 +13,6 @@ use warren_model::{Affiliation, Vouch};
 use super::Source;
 use super::text::{Form, match_name, tokens};
 use crate::feature::webhook;
-use crate::federation::peers_for_user;
 use crate::payload::Mention;
 use crate::search::is_word_by_itself;
 use crate::state::RoomView;
@@ -190,6 +190,6 @@ impl<'a> Resolver<'a> {
     }
 
     fn is_on_a_site_of_the_room(&self, user: &BareJid) -> bool {
-        self.view.info.site().is_home_user(user) || peers_for_user(self.view.info, user).next().is_some()
+        self.view.info.site().is_home_user(user) || peers_for_user(self.view.info.policy(), user).next().is_some()
     }
 }

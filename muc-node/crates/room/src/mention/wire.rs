@@ -3,30 +3,13 @@
 use std::ops::Range;
 
 use jid::BareJid;
+use warren_federation::policy::peers_for_user;
 use warren_model::files::FileId;
-use warren_xmpp::{ChildRef, El, ns};
+use warren_xmpp::{El, ns};
 
 use crate::attachment::{Offsets, local_offsets};
-use crate::federation::peers_for_user;
 use crate::payload::{Mention, Message};
 use crate::state::{Occupants, RoomInfo, RoomView};
-
-/// The attributes `begin` and `end`, or an empty range.
-pub(super) fn range_of(element: &ChildRef<'_>) -> Range<usize> {
-    let offset = |name| element.attr(name)?.parse::<usize>().ok();
-    offset("begin").zip(offset("end")).filter(|(begin, end)| begin < end).map_or(0..0, |(begin, end)| begin..end)
-}
-
-/// Parses the output of [`for_peer`].
-pub(crate) fn parse(element: &ChildRef<'_>) -> Mention {
-    Mention {
-        user: element.attr("jid").and_then(|jid| BareJid::new(&jid).ok()),
-        range: range_of(element),
-        by_address: element.attr("by").is_some_and(|by| by == "jid"),
-        repeated: element.attr("repeated").is_some_and(|value| value == "true"),
-        all: element.attr("all").is_some_and(|value| value == "true"),
-    }
-}
 
 /// The children of `<fmuc/>`. The peer gets links to this site's copies of the files in `linked`.
 pub(crate) fn for_peer(
@@ -42,7 +25,7 @@ pub(crate) fn for_peer(
             info.is_non_anonymous()
                 || mention.by_address
                 || occupants.of_account(user).next().is_some()
-                || peers_for_user(info, user).next().is_some()
+                || peers_for_user(info.policy(), user).next().is_some()
         };
         let element = element(mention)
             .attr_opt("jid", mention.user.as_ref().filter(may_reveal).map(|user| user.as_str()))
@@ -82,7 +65,7 @@ pub(crate) fn for_clients(view: RoomView<'_>, message: &Message, mentions: &[Men
 fn occupant_id(view: RoomView<'_>, user: &BareJid) -> Box<str> {
     match view.occupants.of_account(user).max_by_key(|occupant| occupant.is_local()) {
         Some(occupant) if !view.info.site().is_home_user(user) => Box::from(&*occupant.occupant_id),
-        _ => view.info.keys().occupant_id(user, peers_for_user(view.info, user).next().is_some()),
+        _ => view.info.keys().occupant_id(user, peers_for_user(view.info.policy(), user).next().is_some()),
     }
 }
 

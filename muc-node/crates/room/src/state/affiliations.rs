@@ -12,7 +12,7 @@ use warren_model::{Affiliation, AffiliationRow, Row};
 
 use versions::Versions;
 
-use super::{Home, Occupant, Outbox, RoomInfo};
+use super::{Home, Occupant, Outbox, RoomInfo, entry_bytes};
 use crate::confusables::skeletons;
 
 pub(crate) use mentions::{MentionIndex, mention_key};
@@ -234,11 +234,6 @@ impl Drop for Trial<'_> {
             self.list.entries.extend(row.map(|row| (user, row)));
         }
     }
-}
-
-/// The estimated memory use of an entry in bytes. A nick counts four times, because the indexes hold copies of it.
-pub(crate) fn entry_bytes(user: &BareJid, reason: Option<&str>, nick: Option<&str>) -> usize {
-    64 + user.as_str().len() + reason.map_or(0, str::len) + 4 * nick.map_or(0, str::len)
 }
 
 /// The ban of `*@domain` that applies to `user`. It bans the whole domain, as people who know IRC masks expect.

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_federation::policy::Policy;
+use warren_federation::sharing::shares::Shares;
 use warren_model::conversation::is_conversation;
 use warren_model::{
     Affiliation, Anonymity, Epoch, Generation, LogRow, Now, OutagePolicy, RemoteMembers, RemotePolicy, Role,
@@ -10,7 +12,6 @@ use warren_model::{
 };
 
 use super::{Occupant, Outbox, RoomLog};
-use crate::federation::sharing::{Shares, SiteTerms};
 use crate::ids::Keys;
 use crate::io::{Effect, Site};
 use crate::store_tools::config_to_store;
@@ -64,14 +65,15 @@ impl RoomInfo {
         self.shares.primary(&self.site)
     }
 
-    /// Whether `peer` is this copy's source, or stands by for it.
-    pub(crate) fn follows(&self, peer: &BareJid) -> bool {
-        self.shares.source() == Some(peer) || self.standby() == Some(peer)
-    }
-
-    /// The terms on which the site `domain` may join this standby's copy.
-    pub(crate) fn site_terms(&self, domain: &str) -> Option<&SiteTerms> {
-        self.primary().and(self.shares.delegation())?.sites.get(domain)
+    /// The rules for federation that follow from the configuration.
+    pub(crate) fn policy(&self) -> Policy<'_> {
+        Policy {
+            room: self.jid(),
+            config: &self.config,
+            site: &self.site,
+            shares: &self.shares,
+            standby: self.standby(),
+        }
     }
 
     /// The room's key in the store.
@@ -292,7 +294,7 @@ impl RoomInfo {
     pub(crate) fn trusts(&self, peer: &BareJid) -> bool {
         self.trusts_peers()
             && (self.shares.source().is_none()
-                || self.follows(peer)
+                || self.policy().follows(peer)
                 || self.shares.delegation().is_some_and(|delegation| delegation.trusts_sites))
     }
 
@@ -318,7 +320,7 @@ impl RoomInfo {
         let domain = peer.domain().as_str();
         let for_room = self.config.federation.as_ref().and_then(|federation| federation.remote.get(domain));
         for_room
-            .or_else(|| self.site_terms(domain).map(|terms| &terms.remote))
+            .or_else(|| self.policy().site_terms(domain).map(|terms| &terms.remote))
             .or_else(|| self.site.peers.get(domain).map(|config| &config.remote))
             .copied()
             .unwrap_or_default()

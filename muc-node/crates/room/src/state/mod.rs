@@ -16,7 +16,7 @@ mod outbox;
 mod reply_throttle;
 mod view;
 
-pub(crate) use affiliations::{Affiliations, MentionIndex, entry_bytes, mask_ban, mention_key};
+pub(crate) use affiliations::{Affiliations, MentionIndex, mask_ban, mention_key};
 pub(crate) use delivery::{Catchup, Delivery, Target};
 pub use history::HISTORY_WINDOW;
 pub(crate) use history::content_len;
@@ -25,13 +25,8 @@ pub(crate) use hooks::TestHooks;
 pub(crate) use info::RoomInfo;
 pub(crate) use lifecycle::Lifecycle;
 pub(crate) use log::{DecodedRow, Entry, MAX_CLOCK_SKEW, RoomLog};
-pub(crate) use occupants::{Home, Nick, Occupant, Occupants};
+pub(crate) use occupants::{Home, Occupant, Occupants};
 pub(crate) use outbox::{Outbox, Refusal};
 pub(crate) use view::RoomView;
-
-use std::time::Duration;
-
-/// Whether the period `grace`, which started at `since`, has ended.
-pub(crate) fn has_elapsed(since: Duration, grace: Duration, now: Duration) -> bool {
-    now >= since.saturating_add(grace)
-}
+pub(crate) use warren_federation::sharing::terms::entry_bytes;
+pub(crate) use warren_federation::{Nick, has_elapsed};

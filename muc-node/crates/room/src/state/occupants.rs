@@ -5,7 +5,6 @@ mod stored;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
 
 use jid::{BareJid, Jid};
 use smallvec::SmallVec;
@@ -13,12 +12,9 @@ use warren_model::{Affiliation, Role, Seq};
 use warren_xmpp::Content;
 use warren_xmpp::broadcast::SessionId;
 
-use super::{DecodedRow, RoomInfo};
+use super::{DecodedRow, Nick, RoomInfo};
 use crate::confusables::skeletons;
 use crate::mention::NameIndex;
-
-/// A nick, as prepared by resourceprep (XEP-0045 17.1).
-pub type Nick = Arc<str>;
 
 /// Where an occupant is connected.
 #[derive(Clone, Debug, PartialEq, Eq)]

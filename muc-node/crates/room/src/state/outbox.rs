@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
+use warren_federation::records::Writer;
 use warren_model::{Now, Query, Row};
 use warren_xmpp::broadcast::{Audience, Output, PeerClass};
 use warren_xmpp::{Condition, El, ErrorType, Head, error_reply, result_reply};
@@ -34,6 +35,16 @@ pub(crate) struct Outbox {
     /// The owners of the unanswered reads.
     readers: BTreeMap<ReadId, Reader>,
     sent_bytes: usize,
+}
+
+impl Writer for Outbox {
+    fn now(&self) -> Now {
+        self.now
+    }
+
+    fn persist(&mut self, row: Row) {
+        Outbox::persist(self, row);
+    }
 }
 
 impl Outbox {

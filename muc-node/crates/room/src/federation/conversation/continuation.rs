@@ -7,18 +7,19 @@
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::records::Record;
+use warren_federation::sharing::copy::with_parents;
+use warren_federation::site::is_gone;
+use warren_federation::wire;
+use warren_federation::wire::conversation::{Delivery, Offer};
 use warren_model::recovery::{MAX_DURATION, RoomProgress};
 use warren_model::{Affiliation, PeerConfig, RoomInstance, RoomRows, UnixMs, Vouch};
 use warren_xmpp::El;
 
 use super::gate::Verdict;
-use super::signal::{Delivery, Offer};
 use super::{Conversation, CopyState, route};
-use crate::federation::holding::is_gone;
-use crate::federation::records::Record;
+use crate::federation::Federation;
 use crate::federation::recovery::Gate;
-use crate::federation::sharing::copy::with_parents;
-use crate::federation::{Federation, wire};
 use crate::io::Site;
 use crate::recovery_call::{Call, Holding};
 

@@ -5,14 +5,16 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::wire::{self, Fmuc};
 use warren_model::{LogKind, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, IqType, Kind, Stanza, StanzaWriter, ns};
 
 use crate::feature::blocking::blocks;
 use crate::feature::conversation::bare_retraction;
-use crate::feature::{is_transient_message, sanitize_message, subject_only};
+use crate::feature::message::sanitize_message;
+use crate::feature::subject_only;
+use crate::feature::transient::is_transient_message;
 use crate::federation::Federation;
-use crate::federation::wire::{self, Fmuc};
 
 /// The limit on the waiting stanzas. Dropping further ones causes a resync.
 const MAX_WAITING_BYTES: usize = 1 << 20;

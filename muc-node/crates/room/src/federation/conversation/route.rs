@@ -2,14 +2,13 @@
 
 use bytes::Bytes;
 use jid::BareJid;
+use warren_federation::wire::conversation::{Delivery, Offer};
+use warren_federation::wire::{self, Control, Fmuc};
 use warren_model::conversation::{is_conversation, next_site};
 use warren_model::{FederationConfig, RemoteMembers, Uplink};
 use warren_xmpp::{PresenceType, Stanza, StanzaWriter};
 
-use super::signal::{Delivery, Offer};
 use crate::feature::conversation::addresses;
-use crate::federation::control::Control;
-use crate::federation::wire::{self, Fmuc};
 use crate::io::Site;
 use crate::recovery_call::Call;
 

@@ -10,7 +10,7 @@ use warren_model::{RecordRow, Seq, UnixMs};
 use warren_xmpp::Content;
 
 use super::PositionRecord;
-use crate::federation::digest;
+use crate::federation::ingest::digest;
 use crate::state::Outbox;
 
 /// The limits on the messages that await their turn.

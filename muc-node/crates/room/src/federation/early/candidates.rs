@@ -5,13 +5,15 @@ use std::collections::BTreeMap;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
+use warren_federation::wire;
 use warren_model::gcra::{Keyed, Rate};
 use warren_model::{LogKind, LogRow, RecordRow, Seq};
 use warren_xmpp::{Content, ns};
 
 use super::{Overtaking, PositionRecord};
 use crate::feature::{retract, urgent};
-use crate::federation::{Sender, digest, wire};
+use crate::federation::ingest::digest;
+use crate::federation::sender::Sender;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, Outbox, RoomInfo};
 

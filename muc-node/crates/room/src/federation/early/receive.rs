@@ -1,6 +1,10 @@
 //! Accepts early copies, and recognises their turns in the sequence.
 
 use jid::{BareJid, Jid};
+use warren_federation::ids::may_be_issued_by;
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
+use warren_federation::wire::{self, EarlyReceipt, EarlySignal, Fmuc};
 use warren_model::backlog::BacklogLimits;
 use warren_model::{Direction, FmucKeyRow, LogKind, PeeringState, Row, Seq};
 use warren_xmpp::broadcast::PeerClass;
@@ -8,14 +12,15 @@ use warren_xmpp::{Content, Stanza};
 
 use super::arrivals::Arrival;
 use super::candidates::{MAX_EARLY_BYTES, may_overtake};
-use super::{EarlyReceipt, EarlySignal};
 use crate::feature::acknowledgement::reaction_target;
-use crate::feature::{Moderation, is_transient_message, retract, sanitize_message, urgent};
+use crate::feature::message::sanitize_message;
+use crate::feature::moderate::Moderation;
+use crate::feature::transient::is_transient_message;
+use crate::feature::{retract, urgent};
+use crate::federation::Federation;
 use crate::federation::feature::send_control_as;
-use crate::federation::peering::{Event, Peering};
-use crate::federation::wire::{self, Fmuc};
-use crate::federation::{Federation, Loss, Topology};
-use crate::ids::may_be_issued_by;
+use crate::federation::state::Peering;
+use crate::federation::topology::Topology;
 use crate::payload::{Payload, Turn};
 use crate::state::Entry;
 

@@ -5,16 +5,18 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::records::Record;
+use warren_federation::wire::{self, EarlyOffer, EarlySignal};
 use warren_model::{PeeringState, Query, QueryResult, RoomInstance, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, ns};
 
+use super::Overtaking;
 use super::arrivals::MAX_ARRIVALS;
 use super::candidates::{Candidate, Priority};
-use super::{EarlyOffer, EarlySignal, Overtaking};
-use crate::federation::peering::Peering;
-use crate::federation::records::Record;
-use crate::federation::{Sender, render, wire};
+use crate::federation::render;
+use crate::federation::sender::Sender;
+use crate::federation::state::Peering;
 use crate::io::ReadId;
 use crate::payload::Payload;
 use crate::reader::Reader;
@@ -94,20 +96,18 @@ impl Overtaking {
         self.with_priority(Priority::Urgent).any(|(seq, candidate)| {
             candidate.ingress.as_ref() != Some(peer)
                 && candidate.turn.is_none_or(|turn| turn > peering.row().tx_acked)
-                && !peering.early.is_stored(*seq)
+                && !peering.parts.early.is_stored(*seq)
         })
     }
 }
 
-impl Peering {
-    pub(in crate::federation) fn accepts_early_copies(&self) -> bool {
-        self.is_warren() && self.early.offer.is_some()
-    }
+pub(in crate::federation) fn accepts_early_copies(peering: &Peering) -> bool {
+    peering.is_warren() && peering.parts.early.offer.is_some()
 }
 
 impl Sender<'_> {
     pub(super) fn is_live_first(&self, peer: &BareJid) -> bool {
-        let offer = self.room.federation.peering(peer).and_then(|peering| peering.early.offer);
+        let offer = self.room.federation.peering(peer).and_then(|peering| peering.parts.early.offer);
         offer.is_some_and(|offer| offer == EarlyOffer::All || self.topology().prefers_live_first(peer))
     }
 
@@ -115,14 +115,16 @@ impl Sender<'_> {
     pub(in crate::federation) fn start_early_copies(&mut self, peer: &BareJid) {
         let head = self.room.log.head();
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        peering.early.backlog_after = self.room.delivery.sent_to_peer_through(peer).unwrap_or(head);
-        peering.early.backlog_through = head;
-        peering.early.live_after = head;
+        peering.parts.early.backlog_after = self.room.delivery.sent_to_peer_through(peer).unwrap_or(head);
+        peering.parts.early.backlog_through = head;
+        peering.parts.early.live_after = head;
         self.send_early_copies(peer);
     }
 
     pub(in crate::federation) fn handle_early_receipt(&mut self, peer: &BareJid, id: &str, is_stored: bool) {
-        let Some(copies) = self.room.federation.peering_mut(peer).map(|peering| &mut peering.early) else { return };
+        let Some(copies) = self.room.federation.peering_mut(peer).map(|peering| &mut peering.parts.early) else {
+            return;
+        };
         let Some(at) = copies.unanswered.iter().position(|copy| *copy.id == *id) else { return };
         let seq = copies.unanswered.remove(at).seq;
         if is_stored {
@@ -153,10 +155,10 @@ impl Sender<'_> {
             return;
         }
         let timeout = self.policy().peer_timers(peer).ack_timeout;
-        let Some(peering) = self.room.federation.peering_mut(peer).filter(|it| it.accepts_early_copies()) else {
+        let Some(peering) = self.room.federation.peering_mut(peer).filter(|it| accepts_early_copies(it)) else {
             return;
         };
-        peering.early.unanswered.retain(|copy| self.now.mono < copy.since + timeout);
+        peering.parts.early.unanswered.retain(|copy| self.now.mono < copy.since + timeout);
         self.prune_early_progress(peer);
         for priority in [Priority::Urgent, Priority::Acknowledgement, Priority::Live] {
             for (seq, id) in self.select_candidates(peer, priority) {
@@ -172,9 +174,9 @@ impl Sender<'_> {
         let early = &self.room.federation.early;
         let acked = peering.row().tx_acked;
         let needed_from = early.arrivals.oldest().map_or(acked, |(seq, _)| seq.min(acked));
-        let excess = peering.early.progress.len().saturating_sub(MAX_ARRIVALS);
+        let excess = peering.parts.early.progress.len().saturating_sub(MAX_ARRIVALS);
         let mut obsolete = Vec::new();
-        for &seq in peering.early.progress.keys() {
+        for &seq in peering.parts.early.progress.keys() {
             if seq >= needed_from && obsolete.len() >= excess {
                 break;
             }
@@ -185,13 +187,13 @@ impl Sender<'_> {
         }
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         for seq in obsolete {
-            peering.early.progress.remove(&seq);
+            peering.parts.early.progress.remove(&seq);
         }
     }
 
     fn select_candidates(&mut self, peer: &BareJid, priority: Priority) -> Vec<(Seq, Box<str>)> {
         let Some(peering) = self.room.federation.peering(peer) else { return Vec::new() };
-        let copies = &peering.early;
+        let copies = &peering.parts.early;
         let is_slow_chat = priority == Priority::Live && self.room.info.has_slow_link(peer);
         let window = if is_slow_chat { SLOW_LIVE_WINDOW_COPIES } else { WINDOW_COPIES };
         let free = window.saturating_sub(copies.unanswered.iter().filter(|copy| copy.priority == priority).count());
@@ -226,7 +228,7 @@ impl Sender<'_> {
         if let Some((last_skipped, _)) = due[..skipped].last()
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.early.live_after = peering.early.live_after.max(*last_skipped);
+            peering.parts.early.live_after = peering.parts.early.live_after.max(*last_skipped);
         }
         due.into_iter().skip(skipped).take(free).collect()
     }
@@ -248,9 +250,9 @@ impl Sender<'_> {
             return ahead.filter(|(seq, _)| !acknowledgements.contains(*seq)).nth(MIN_PASSED_STANZAS - 1).is_some();
         }
         // Second copies do not count. They would otherwise sustain the queue that justifies them.
-        let mut ahead = ahead.filter(|(seq, _)| !peering.early.progress.contains_key(seq)).peekable();
+        let mut ahead = ahead.filter(|(seq, _)| !peering.parts.early.progress.contains_key(seq)).peekable();
         let is_overdue = ahead.peek().is_some_and(|(seq, sent_at)| {
-            *seq <= peering.early.backlog_through || *sent_at + MAX_HEALTHY_ACK_DELAY < self.now.mono
+            *seq <= peering.parts.early.backlog_through || *sent_at + MAX_HEALTHY_ACK_DELAY < self.now.mono
         });
         let needed = if is_overdue { MIN_PASSED_STANZAS } else { MAX_HEALTHY_UNACKED };
         ahead.nth(needed - 1).is_some()
@@ -259,7 +261,9 @@ impl Sender<'_> {
     fn begin_early_copy(&mut self, peer: &BareJid, mut copy: Unanswered) {
         let Unanswered { seq, priority, .. } = copy;
         let recent = self.recent_message(seq);
-        let Some(copies) = self.room.federation.peering_mut(peer).map(|peering| &mut peering.early) else { return };
+        let Some(copies) = self.room.federation.peering_mut(peer).map(|peering| &mut peering.parts.early) else {
+            return;
+        };
         // A message from memory must not pass an earlier one that is being read.
         let recent = if copies.unanswered.iter().any(|earlier| earlier.read.is_some()) { None } else { recent };
         if recent.is_none() {
@@ -275,7 +279,7 @@ impl Sender<'_> {
 
     pub(crate) fn on_candidate_read(&mut self, read: ReadId, answer: &mut QueryResult) {
         let found = self.room.federation.peerings_mut().find_map(|(peer, peering)| {
-            let copy = peering.early.unanswered.iter_mut().find(|copy| copy.read == Some(read))?;
+            let copy = peering.parts.early.unanswered.iter_mut().find(|copy| copy.read == Some(read))?;
             copy.read = None;
             Some((peer.clone(), copy.clone()))
         });
@@ -306,7 +310,8 @@ impl Sender<'_> {
             .child(El::ns("s", ns::WARREN_FMUC).attr("t", logged.row.sent_at.to_string()))
             .child(EarlySignal::Copy.to_element())
             .children(self.offers().require_offer(peer));
-        let is_late = self.room.federation.peering(peer).is_some_and(|it| logged.row.seq <= it.early.backlog_through);
+        let is_late =
+            self.room.federation.peering(peer).is_some_and(|it| logged.row.seq <= it.parts.early.backlog_through);
         let class = match priority {
             Priority::Urgent => PeerClass::Urgent,
             Priority::Acknowledgement => PeerClass::Reaction,

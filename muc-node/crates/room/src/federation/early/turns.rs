@@ -5,13 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
+use warren_federation::gap::Gap;
+use warren_federation::wire::{self, EarlySignal};
 use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
 use warren_xmpp::{El, MessageType, StanzaWriter, ns};
 
-use super::EarlySignal;
 use crate::catchup;
-use crate::federation::peering::Peering;
-use crate::federation::{Federation, Gap, Sender, render, wire};
+use crate::federation::sender::Sender;
+use crate::federation::state::Peering;
+use crate::federation::{Federation, render};
 use crate::io::ReadId;
 use crate::payload::{Message, Payload, Turn};
 use crate::reader::Reader;
@@ -89,11 +91,14 @@ impl Sender<'_> {
     }
 
     fn has_stored_copy(&self, peer: &BareJid, seq: Seq) -> bool {
-        self.room.federation.peering(peer).is_some_and(|it| it.accepts_early_copies() && it.early.is_stored(seq))
+        self.room
+            .federation
+            .peering(peer)
+            .is_some_and(|it| super::send::accepts_early_copies(it) && it.parts.early.is_stored(seq))
     }
 
     fn gets_copies_in_sequence(&self, peer: &BareJid) -> bool {
-        self.room.federation.peering(peer).is_some_and(|peering| peering.is_warren() && peering.early.in_sequence)
+        self.room.federation.peering(peer).is_some_and(|peering| peering.is_warren() && peering.parts.early.in_sequence)
     }
 
     /// The position of the message that must be read from the store before `logged` can be sent to `peer`.
@@ -214,14 +219,14 @@ impl Sender<'_> {
 
     pub(in crate::federation) fn may_have_early_copy(&self, peer: &BareJid, seq: Seq) -> bool {
         let state = &*self.room.federation;
-        state.early.may_have_sent(seq) && state.peering(peer).is_some_and(Peering::accepts_early_copies)
+        state.early.may_have_sent(seq) && state.peering(peer).is_some_and(super::send::accepts_early_copies)
     }
 
     fn send_placeholder(&mut self, peer: &BareJid, logged: &DecodedRow, turn: &Turn, signal: &EarlySignal) {
         if *signal == EarlySignal::Turn
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.early.record_named(turn.seq);
+            peering.parts.early.record_named(turn.seq);
         }
         let id = self.room.info.position_id(&logged.row);
         let fmuc = self.add_sequence_ids(peer, logged, &id, wire::control_element()).child(signal.to_element());

@@ -1,12 +1,14 @@
 //! Erases a peer's user from the room log, one page at a time. A reloaded room starts again, which is harmless.
 
 use jid::BareJid;
+use warren_federation::wire::SiteState;
 use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
 
-use super::task::{SiteState, Task};
+use super::task::Task;
 use crate::erasure::Erasure;
 use crate::feature::erase::{self, PAGE_ROWS, Pass};
-use crate::federation::{Federation, Topology};
+use crate::federation::Federation;
+use crate::federation::topology::Topology;
 use crate::io::ReadId;
 use crate::payload::Payload;
 use crate::reader::Reader;

@@ -6,27 +6,14 @@ use data_encoding::HEXLOWER;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use warren_federation::records::Record;
+use warren_federation::wire::{SiteState, SiteStates};
 use warren_model::conversation::is_conversation;
 use warren_model::{Direction, Flavour, PeeringRow, RecordRow, RoomRows, Row, UnixMs};
 
 use crate::erasure::Erasure;
 use crate::federation::awake;
 use crate::federation::conversation::CopyState;
-use crate::federation::records::Record;
-
-/// What is known about an erasure on one site, from the worst to the best.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum SiteState {
-    /// The site has refused, has kept some entries, or cannot be asked.
-    Failed,
-    /// The request is repeated until the site responds.
-    Pending,
-    /// The site has committed the erasure.
-    Confirmed,
-}
-
-/// The state of each site, by the domain of its rooms.
-pub type SiteStates = BTreeMap<Box<str>, SiteState>;
 
 /// The states that name only the site of `room`.
 pub(super) fn only(room: &BareJid, state: SiteState) -> SiteStates {

@@ -2,14 +2,14 @@
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::files::suppliers::FileAccess;
+use warren_federation::records::Record;
 use warren_model::files::FileRow;
 use warren_model::{Direction, PeeringState, Seq};
 
 use super::Transfers;
-use super::download::Limits;
 use crate::federation::admission;
 use crate::federation::feature::PeerFeature;
-use crate::federation::records::Record;
 
 /// What the syncs with a site have established. It is stored, because transfers continue while the peering is idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -104,37 +104,23 @@ impl PeerFeature<'_, Transfers> {
         let is_shared = policy.is_uplink_candidate(peer) || is_downstream() || state.shares_history_with(peer);
         (is_allowed && is_shared).then_some(*grant)
     }
+}
 
-    pub(super) fn exchanges_files_with(&self, peer: &BareJid) -> bool {
+impl FileAccess for PeerFeature<'_, Transfers> {
+    fn exchanges_files_with(&self, peer: &BareJid) -> bool {
         self.grant_of(peer).is_some()
     }
 
-    /// Whether `peer` may obtain `file`, which belongs to this room.
-    pub(super) fn may_obtain(&self, peer: &BareJid, file: &FileRow) -> bool {
+    fn may_obtain(&self, peer: &BareJid, file: &FileRow) -> bool {
         self.grant_of(peer).is_some_and(|grant| file.seq > Some(grant.after))
     }
 
-    /// Whether a request to `peer` can be expected to arrive.
-    pub(super) fn can_fetch_from(&self, peer: &BareJid) -> bool {
+    fn can_fetch_from(&self, peer: &BareJid) -> bool {
         let is_reachable = match self.room.federation.peering_state(peer) {
             Some(state) => !matches!(state, PeeringState::Down | PeeringState::Joining | PeeringState::Rejected),
             // A standby cannot dial a ship that has returned to the hub.
             None => self.room.info.primary().is_none() && self.room.delivery.path_is_up(peer.domain().as_str()),
         };
         is_reachable && self.exchanges_files_with(peer)
-    }
-
-    pub(super) fn file_limits(&self, peer: &BareJid) -> Option<Limits> {
-        let site = self.room.info.site();
-        let files = site.files.as_ref()?;
-        let peer = site.peers.get(peer.domain().as_str())?;
-        let mut quota = files.peer_quota(peer);
-        let mut automatic_bytes = files.auto_fetch_bytes(peer);
-        if peer.is_standby() || peer.is_primary() {
-            // Each of the two holds all files of the other, unless an administrator has set a limit.
-            quota.owner_bytes = peer.files.quota_bytes.unwrap_or(quota.site_bytes);
-            automatic_bytes = peer.files.auto_fetch_bytes.unwrap_or(files.max_file_bytes);
-        }
-        Some(Limits { automatic_bytes, max_bytes: files.max_file_bytes, quota })
     }
 }

@@ -4,16 +4,18 @@ use std::time::Duration;
 
 use jid::BareJid;
 use sha2::{Digest, Sha256};
+use warren_federation::files::download::{self, Step};
+use warren_federation::files::failure::TransferFailure;
+use warren_federation::files::pace::Pace;
+use warren_federation::files::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
+use warren_federation::files::suppliers::FileAccess;
+use warren_federation::files::window::{Wanted, Window};
 use warren_model::fault::injected;
 use warren_model::files::{FileId, Manifest, Variant};
 
-use super::download::Step;
-use super::pace::Pace;
-use super::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
-use super::window::{Wanted, Window};
-use super::{TransferFailure, Transfers};
+use super::Transfers;
 use crate::federation::feature::PeerFeature;
-use crate::federation::peering::Peering;
+use crate::federation::state::Peering;
 
 const MAX_CORRUPT_TRANSFERS: u32 = 2;
 
@@ -48,8 +50,11 @@ impl PeerFeature<'_, Transfers> {
             return None;
         }
         let download = self.state.pending.downloads.get(&id)?;
-        let supplier = self.supplier_of(download);
-        match download.next_step(self.file_limits(supplier.as_ref().unwrap_or(&download.source))?) {
+        let supplier = self.suppliers().supplier_of(download);
+        match download.next_step(download::Limits::for_peer(
+            self.room.info.site(),
+            supplier.as_ref().unwrap_or(&download.source),
+        )?) {
             Step::End(state) => self.end_download(id, state),
             Step::Fail(failure) => self.fail_download(id, failure),
             _ if supplier.is_none() => self.end_round(id),
@@ -176,7 +181,7 @@ impl PeerFeature<'_, Transfers> {
     fn discard_variant(&mut self, id: FileId, variant: Variant) {
         self.state.cancel(id);
         let download = self.state.pending.downloads.get(&id);
-        let is_relay = download.is_some_and(|it| self.relays_of(it).any(|relay| *relay == it.supplier));
+        let is_relay = download.is_some_and(|it| self.suppliers().relays_of(it).any(|relay| *relay == it.supplier));
         let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
         download.restart(variant, self.outbox);
         if !is_relay {

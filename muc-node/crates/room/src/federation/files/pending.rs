@@ -4,14 +4,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::files::download::{self, Download};
+use warren_federation::files::failure::TransferFailure;
+use warren_federation::files::signal::{Demand, Lane};
+use warren_federation::files::window;
+use warren_federation::health::PeeringEvent;
 use warren_model::Seq;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState, Variant};
 
-use super::download::Download;
-use super::signal::{Demand, Lane};
-use super::{Purpose, TransferFailure, Transfers};
+use super::{Purpose, Transfers};
 use crate::command::{Error, Impact};
-use crate::federation::PeeringEvent;
 use crate::federation::feature::PeerFeature;
 use crate::io::{Effect, ReadId};
 
@@ -84,7 +86,7 @@ impl Pending {
 impl PeerFeature<'_, Transfers> {
     /// Ends the backoff of each file that the site `domain` may supply.
     pub(super) fn retry_site(&mut self, domain: &str) {
-        for id in self.downloads_where(|files, download| files.may_supply(domain, download)) {
+        for id in self.downloads_where(|files, download| files.suppliers().may_supply(domain, download)) {
             self.state.pending.downloads.entry(id).and_modify(Download::retry_early);
         }
         self.state.pending.hurry_audit(self.now.mono);
@@ -96,7 +98,7 @@ impl PeerFeature<'_, Transfers> {
             self.handle_late_ready(peer, id);
             return self.state.pending.hurry_audit(self.now.mono);
         };
-        if self.relays_of(download).any(|relay| relay == peer)
+        if self.suppliers().relays_of(download).any(|relay| relay == peer)
             && let Some(download) = self.state.pending.downloads.get_mut(&id)
         {
             download.search.absences.remove(peer);
@@ -182,10 +184,10 @@ impl PeerFeature<'_, Transfers> {
 
     fn is_stalled(&self, download: &Download) -> bool {
         let windows = &self.state.windows;
-        let is_silent = |lane| windows.get(&(download.supplier.clone(), lane)).is_some_and(super::Window::is_silent);
+        let is_silent = |lane| windows.get(&(download.supplier.clone(), lane)).is_some_and(window::Window::is_silent);
         download.is_polling
             || download.retry_at.is_some()
-            || self.supplier_of(download).is_none()
+            || self.suppliers().supplier_of(download).is_none()
             || Lane::ALL.into_iter().any(is_silent)
     }
 
@@ -217,7 +219,7 @@ impl PeerFeature<'_, Transfers> {
             pending.listed_through = Seq(0);
             pending.has_more = true;
         }
-        for id in self.downloads_where(Self::is_orphaned) {
+        for id in self.downloads_where(|files, download| files.suppliers().is_orphaned(download)) {
             self.fail_download(id, TransferFailure::NoSupplier);
         }
         for id in self.downloads_where(Self::is_stalled) {
@@ -231,7 +233,7 @@ impl PeerFeature<'_, Transfers> {
     }
 
     pub(super) fn reserve_variant(&mut self, peer: &BareJid, id: FileId, variant: Variant) {
-        let Some(limits) = self.file_limits(peer) else { return };
+        let Some(limits) = download::Limits::for_peer(self.room.info.site(), peer) else { return };
         let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
         download.reserve(variant, limits.quota, self.outbox);
         let read = self.check_file(id);

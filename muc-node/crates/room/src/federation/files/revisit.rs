@@ -5,14 +5,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::files::download::Download;
+use warren_federation::files::signal::{Demand, Lane, Signal};
+use warren_federation::files::suppliers::FileAccess;
+use warren_federation::versioned::Retry;
 use warren_model::Seq;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState};
 
-use super::download::Download;
-use super::signal::{Demand, Lane, Signal};
 use super::{Purpose, Transfers};
 use crate::federation::feature::PeerFeature;
-use crate::federation::versioned::Retry;
 
 /// The number of log positions whose files one read returns.
 const SCAN_POSITIONS: u64 = 4096;

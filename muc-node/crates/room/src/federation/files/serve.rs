@@ -3,9 +3,10 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use jid::BareJid;
+use warren_federation::files::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
+use warren_federation::files::suppliers::FileAccess;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState};
 
-use super::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
 use super::{Purpose, Transfers};
 use crate::federation::feature::PeerFeature;
 use crate::io::ReadId;

@@ -6,45 +6,17 @@
 use std::collections::BTreeSet;
 
 use jid::BareJid;
+use warren_federation::gap::{Gap, GapCause, Missed};
+use warren_federation::wire::{self, Fmuc};
 use warren_model::Direction;
-use warren_xmpp::{ChildRef, Content, El, ns};
+use warren_xmpp::{Content, ns};
 
-use super::{Gap, GapCause};
-use crate::federation::wire::{self, Fmuc};
-use crate::federation::{Federation, Sender};
+use crate::federation::Federation;
+use crate::federation::sender::Sender;
 use crate::notice::{self, NoticeKind};
 use crate::payload::{Message, Payload};
 use crate::render::contains;
 use crate::state::DecodedRow;
-
-/// The maximum number of rooms that one report names.
-pub(in crate::federation) const MAX_UNREACHED_ROOMS: usize = 32;
-
-/// The `<missed/>` element.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(in crate::federation) struct Missed {
-    pub gap: Gap,
-    /// The rooms that will not get the messages. It is empty if the sender itself lacks them.
-    pub unreached: BTreeSet<BareJid>,
-}
-
-impl Missed {
-    pub(in crate::federation) fn parse(element: &ChildRef<'_>) -> Self {
-        let unreached = wire::parse_rooms(&element.text(), MAX_UNREACHED_ROOMS).into_iter().collect();
-        Self { gap: Gap::read(element).unwrap_or_default(), unreached }
-    }
-
-    /// An upstream room that cannot supply messages does not know whether another room will. Their authors therefore
-    /// learn of a final gap from the room that has it.
-    fn is_news_to_source(&self) -> bool {
-        self.gap.cause == GapCause::Unsupplied && self.unreached.is_empty()
-    }
-
-    fn to_element(&self) -> El {
-        let rooms: Vec<_> = self.unreached.iter().map(|room| room.as_str()).collect();
-        self.gap.add_to(El::ns("missed", ns::WARREN_FMUC).text(&rooms.join(" ")))
-    }
-}
 
 /// Whether a log entry is a notice with a report for other rooms.
 pub(in crate::federation) fn has_report(logged: &DecodedRow) -> bool {

@@ -5,11 +5,12 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::outage::reports::GATHER_PERIOD;
+use warren_federation::outage::tracker::{Announcement, LateMessages, Opening};
+use warren_federation::records::Record;
 use warren_model::{Now, RecordRow};
 
-use super::tracker::{Announcement, LateMessages, Opening};
-use super::{GATHER_PERIOD, text};
-use crate::federation::records::Record;
+use super::text;
 use crate::notice::{self, NoticeKind};
 use crate::room::Room;
 

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use warren_federation::outage::tracker::{Connection, Fault};
 use warren_model::PeeringState;
 
 use super::connection_of;
-use super::tracker::{Connection, Fault};
-use crate::federation::policy::Policy;
 use crate::room::Room;
 
 /// If several rooms of one site take part, the site has the greatest of their states.
@@ -38,8 +37,7 @@ impl SiteState {
 
 /// The states by domain. `indirect` holds the sites behind the peers.
 pub(crate) fn site_states<'a>(room: &'a Room, indirect: &'a BTreeSet<Arc<str>>) -> BTreeMap<&'a str, SiteState> {
-    let mut sites: BTreeMap<_, _> =
-        Policy::of(&room.info).permitted_sites().map(|site| (site, SiteState::Idle)).collect();
+    let mut sites: BTreeMap<_, _> = room.info.policy().permitted_sites().map(|site| (site, SiteState::Idle)).collect();
     let trackers = &room.federation.outages.trackers;
     let peers = room.federation.peerings().map(|(peer, peering)| {
         let was_unreachable = trackers.get(peer).is_some_and(|tracker| tracker.episode().unreachable);

@@ -4,10 +4,10 @@
 //! the users here saw the message and ignored it. Each closing notice therefore names the period of the late messages.
 
 use jid::BareJid;
+use warren_federation::outage::tracker::{Announcement, Fault, LateMessages, Opening};
 use warren_model::{OutagePolicy, UnixMs};
 
 use super::digest::{Change, News};
-use super::tracker::{Announcement, Fault, LateMessages, Opening};
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// The facts about a remote room on which the wording depends.

@@ -5,7 +5,7 @@ use sha2::{Digest, Sha256};
 use warren_model::Direction;
 
 use super::{is_quiet, peerings_at};
-use crate::federation::peering::Peering;
+use crate::federation::state::Peering;
 use crate::room::Room;
 
 /// Two bytes that depend only on the rooms' sessions, and four bytes of a hash of the peering's state.

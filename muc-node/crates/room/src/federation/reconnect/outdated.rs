@@ -5,12 +5,12 @@
 
 use bytes::Bytes;
 use jid::BareJid;
+use warren_federation::wire::Fmuc;
 use warren_model::PeeringState;
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::Output;
 
-use crate::federation::Sender;
-use crate::federation::wire::Fmuc;
+use crate::federation::sender::Sender;
 use crate::io::Effect;
 
 impl Sender<'_> {

@@ -5,14 +5,15 @@
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::wire;
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::broadcast::{Output, Precedence};
-use warren_xmpp::{ChildRef, El, ns};
+use warren_xmpp::{El, ns};
 
 use super::peerings_at;
 use crate::feature::urgent;
-use crate::federation::peering::Peering;
-use crate::federation::{FederationState, Sender, wire};
+use crate::federation::sender::Sender;
+use crate::federation::state::{FederationState, Peering};
 use crate::io::Effect;
 use crate::payload::Payload;
 use crate::room::Room;
@@ -46,10 +47,6 @@ impl SyncPrecedence {
     }
 }
 
-pub(in crate::federation) fn parse_waiting(element: &ChildRef<'_>) -> Precedence {
-    if element.attr("urgent").is_some_and(|value| value == "true") { Precedence::Urgent } else { Precedence::Normal }
-}
-
 /// The highest precedence that the room's undelivered messages for the site `remote` call for.
 pub fn precedence_at(room: &Room, remote: &str) -> Precedence {
     peerings_at(room, remote)
@@ -80,7 +77,7 @@ fn own_precedence(state: &FederationState, log: &RoomLog, peer: &BareJid, peerin
 impl Sender<'_> {
     pub(in crate::federation) fn handle_waiting(&mut self, peer: &BareJid, precedence: Precedence) {
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.precedence.received = Some(precedence);
+            peering.parts.precedence.received = Some(precedence);
         }
     }
 
@@ -91,7 +88,7 @@ impl Sender<'_> {
         let is_connecting =
             matches!(peering.state(), PeeringState::Down | PeeringState::Joining | PeeringState::Syncing);
         let is_syncing = is_connecting || room.delivery.is_syncing(peer) || room.federation.outages.awaits_synced(peer);
-        let mut state = peering.precedence.clone();
+        let mut state = peering.parts.precedence.clone();
         let before = state.applied;
         let mut waiting = None;
         if !room.delivery.path_is_up(peer.domain().as_str()) {
@@ -118,7 +115,7 @@ impl Sender<'_> {
         }
         let precedence = state.applied;
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.precedence = state;
+            peering.parts.precedence = state;
         }
         if let Some(waiting) = waiting {
             let urgent = (waiting == Precedence::Urgent).then_some("true");

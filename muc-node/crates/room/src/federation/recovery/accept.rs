@@ -4,30 +4,28 @@ use std::sync::Arc;
 
 use jid::{BareJid, Jid, ResourcePart};
 use serde_bytes::ByteBuf;
+use warren_federation::archive::index::{Range, State, key_of};
+use warren_federation::archive::signal::{Archived, MAX_ID_BYTES};
+use warren_federation::clock::origin_time;
+use warren_federation::ids::{may_be_issued_by, short_form};
+use warren_federation::records::Record;
+use warren_federation::wire::Privileges;
 use warren_model::archive_order::Run;
 use warren_model::fault::injected;
 use warren_model::{LogKind, LogRow, RemoteModeration, Role, Row, Seq, UnixMs};
 use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Content, El, ns};
 
-use super::index::{Range, State, key_of};
 use super::pull::Pull;
 use super::session::Session;
-use super::signal::Archived;
 use crate::feature::blocking::blocks;
-use crate::feature::{
-    MAX_REASON_CHARS, Moderation, message, moderation_notice, retract, sanitize_message, subject_only,
-};
+use crate::feature::message::{self, sanitize_message};
+use crate::feature::moderate::{Moderation, moderation_notice};
+use crate::feature::{MAX_REASON_CHARS, retract, subject_only};
 use crate::federation::attachments::FileSource;
-use crate::federation::inbound::origin_time;
-use crate::federation::records::Record;
-use crate::federation::wire::Privileges;
 use crate::federation::{Federation, admission, nicks};
-use crate::ids::{may_be_issued_by, short_form};
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, Entry};
-
-const MAX_ID_BYTES: usize = 256;
 
 /// Why an entry is not logged.
 enum Omission {
@@ -35,23 +33,6 @@ enum Omission {
     Unwanted,
     Untrusted,
     Invalid,
-}
-
-impl Archived {
-    fn kind(&self) -> LogKind {
-        if self.subject { LogKind::Subject } else { LogKind::Message }
-    }
-
-    /// The strings have not passed an XML parser, and end up in stanzas.
-    fn is_well_formed(&self, max_bytes: usize) -> bool {
-        let texts = [Some(&self.id), self.client_id.as_ref(), self.lang.as_ref()].into_iter().flatten();
-        let is_xml_char = |c: char| matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
-        (1..=MAX_ID_BYTES).contains(&self.id.len())
-            && may_be_issued_by(&self.id, &self.by)
-            && texts.clone().all(|text| text.chars().all(is_xml_char))
-            && texts.map(|text| text.len()).sum::<usize>() + self.xml.len() <= max_bytes
-            && (self.nick.is_empty() || ResourcePart::new(&self.nick).is_ok())
-    }
 }
 
 impl Federation<'_> {
@@ -273,7 +254,7 @@ impl Federation<'_> {
         let is_subject = self.room.log.is_current_subject(logged);
         if !self.is_trusted_source(source) && !self.topology().source_speaks_for(source, by, logged.row.jid.as_ref())
             || injected(self.room.hooks.faults().removals_not_recovered)
-            || State::of(logged, old) >= entry.state
+            || super::index::state_of(logged, old) >= entry.state
             || policy == Some(RemoteModeration::Ignore)
             || is_subject && entry.state == State::Removed
         {

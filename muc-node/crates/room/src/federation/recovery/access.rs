@@ -2,14 +2,14 @@
 //! may supply.
 
 use jid::{BareJid, Jid};
+use warren_federation::archive::index::{Item, Point, site_hash};
 use warren_model::{LogKind, PeeringState, Seq, UnixMs};
 
 use super::Gate;
-use super::index::{Item, Point, site_hash};
-use crate::federation::lineage::Admission;
-use crate::federation::lineage::PastAdmission;
-use crate::federation::peering::Peering;
-use crate::federation::{Federation, Topology, admission};
+use crate::federation::lineage::{Admission, PastAdmission};
+use crate::federation::state::Peering;
+use crate::federation::topology::Topology;
+use crate::federation::{Federation, admission};
 
 const MAX_PROOFS: usize = 4;
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::archive::index::Range;
+use warren_federation::archive::signal::Signal;
+use warren_federation::records::Record;
+use warren_federation::versioned::Version;
 use warren_model::UnixMs;
 use warren_model::backoff::Backoff;
 
-use super::index::Range;
-use super::signal::Signal;
 use crate::federation::Federation;
-use crate::federation::records::Record;
-use crate::federation::versioned::Version;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// Sources that finish within this time of each other share an announcement.
@@ -106,7 +106,7 @@ impl Federation<'_> {
         let recoveries = &mut self.room.peer_features.recoveries;
         if let Some(batch) = &recoveries.announcer.unannounced {
             let is_running =
-                batch.sources.iter().filter_map(|source| recoveries.pulls.get(source)).any(super::Pull::is_busy);
+                batch.sources.iter().filter_map(|source| recoveries.pulls.get(source)).any(super::pull::Pull::is_busy);
             let due = *recoveries.announcer.changed_at.get_or_insert(self.now.mono)
                 + if is_running { STALLED_TIME } else { QUIET_TIME };
             if due > self.now.mono {

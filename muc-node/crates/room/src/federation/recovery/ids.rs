@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
+use warren_federation::archive::index::{Key, key_of};
 use warren_model::{Epoch, RecordRow, Row, Seq};
 
-use super::index::{Key, key_of};
 use crate::federation::Federation;
 use crate::state::Outbox;
 

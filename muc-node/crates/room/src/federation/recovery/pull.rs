@@ -5,18 +5,18 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::archive::allowance::Allowance;
+use warren_federation::archive::index::{Key, Range};
+use warren_federation::archive::signal::Signal;
+use warren_federation::records::Record;
+use warren_federation::versioned::Version;
 use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Query, Seq, UnixMs};
 
-use super::allowance::Allowance;
-use super::index::{Key, Range};
 use super::session::Session;
-use super::signal::Signal;
 use super::{Gate, Purpose};
 use crate::federation::Federation;
-use crate::federation::records::Record;
-use crate::federation::versioned::Version;
 use crate::io::Effect;
 use crate::recovery_call::Call;
 

@@ -4,19 +4,18 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::archive::compare::describe_range;
+use warren_federation::archive::index::{Key, State};
+use warren_federation::archive::signal::{Archived, MAX_KEYS, Request, Response, Signal};
 use warren_model::fault::injected;
 use warren_model::gcra::Rate;
 use warren_model::{LogKind, LogRow, Seq, UnixMs};
 
-use super::index::{Key, Point, Range, State, digest};
-use super::signal::{Archived, MAX_KEYS, MAX_PARTS, Request, Response, Signal};
 use super::{Gate, Purpose};
 use crate::federation::Federation;
 use crate::payload::Payload;
 use crate::state::{DecodedRow, RoomInfo};
 
-/// A range is listed if it has no more entries than this, or if the peer lacks most of them.
-const MAX_LISTED_IF_SIMILAR: usize = 24;
 /// A page ends with the entry that reaches this size, before compression.
 const PAGE_BYTES: usize = 64 << 10;
 const SLOW_PAGE_BYTES: usize = 8 << 10;
@@ -124,7 +123,10 @@ impl Federation<'_> {
                 if let Some(proofs) = proofs {
                     self.accept_archive_proofs(peer, proofs);
                 }
-                Some(self.describe_range(peer, *range, (*digest, *count)))
+                let readable = self.readable_by(peer);
+                let is_upstream = self.policy().is_uplink_candidate(peer);
+                let is_readable = |point, item: &_| readable.covers(point, item);
+                Some(describe_range(self.archive_index(), *range, (*digest, *count), is_readable, is_upstream))
             }
             Request::Fetch(keys) => {
                 let current = job.page.take().filter(|page| page.rewrites == self.room.log.rewrites());
@@ -145,37 +147,6 @@ impl Federation<'_> {
                 Some(Response::Entries(page.handled, page.entries))
             }
         }
-    }
-
-    /// `theirs` is the digest and the number of the peer's entries in the range.
-    fn describe_range(&self, peer: &BareJid, range: Range, theirs: (u64, usize)) -> Response {
-        let readable = self.readable_by(peer);
-        let index = self.archive_index();
-        let items: Vec<_> = index.range(range).filter(|(point, item)| readable.covers(**point, item)).collect();
-        if digest(items.iter().copied()) == theirs {
-            return Response::Equal;
-        }
-        let max_listed = if theirs.1 <= items.len() / 2 { MAX_KEYS } else { MAX_LISTED_IF_SIMILAR };
-        if items.len() <= max_listed {
-            let is_upstream = self.policy().is_uplink_candidate(peer);
-            let keys = items.iter().map(|((_, key), item)| (*key, item.state, is_upstream && item.is_from_upstream));
-            return Response::Keys(keys.collect());
-        }
-        let size = items.len().div_ceil(MAX_PARTS).max(max_listed);
-        // A bound needs a key only between two entries of the same millisecond.
-        let bound = |at: usize| -> Point {
-            match (at.checked_sub(1).and_then(|before| items.get(before)), items.get(at)) {
-                (Some((before, _)), Some((point, _))) if before.0 == point.0 => **point,
-                (_, Some((point, _))) => range.0.max((point.0, 0)),
-                (Some((last, _)), None) => range.1.min(Range::of_times(last.0, last.0).1),
-                (None, None) => range.1,
-            }
-        };
-        let parts = items.chunks(size).enumerate().map(|(number, part)| {
-            (Range(bound(number * size), bound(number * size + part.len())), digest(part.iter().copied()).0)
-        });
-        let lacks_older = index.is_partial && index.iter().next().is_some_and(|(oldest, _)| oldest == items[0].0);
-        Response::Parts(parts.collect(), lacks_older)
     }
 
     fn plan_page(&self, peer: &BareJid, keys: &[Key]) -> Page {
@@ -229,7 +200,7 @@ impl Federation<'_> {
 fn archived(info: &RoomInfo, row: &LogRow) -> Option<Archived> {
     let logged = DecodedRow::decode(row.clone())?;
     let Payload::Message(message) = &logged.payload else { return None };
-    let state = State::of(&logged, message);
+    let state = super::index::state_of(&logged, message);
     Some(Archived {
         id: info.id_of(row),
         by: message.origin.as_ref().unwrap_or(info.jid()).clone(),

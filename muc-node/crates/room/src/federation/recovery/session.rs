@@ -4,14 +4,15 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::archive::compare::Comparison;
+use warren_federation::archive::index::{Key, MAX_ENTRIES, Range, State};
+use warren_federation::archive::signal::{Archived, Assembly, MAX_KEYS, Piece, Request, Response, Signal};
 use warren_model::archive_order::Run;
 use warren_model::backoff::Backoff;
 use warren_model::{LogRow, Now, Seq, UnixMs};
 
 use super::Purpose;
-use super::index::{Key, MAX_ENTRIES, Range, State, digest};
 use super::pull::Pull;
-use super::signal::{Archived, Assembly, MAX_KEYS, MAX_PARTS, Piece, Request, Response, Signal};
 use crate::federation::Federation;
 use crate::state::DecodedRow;
 
@@ -19,8 +20,6 @@ use crate::state::DecodedRow;
 const MAX_WAITS: u32 = 5;
 /// The longest delay between two attempts, as a multiple of `timers.retry`.
 const MAX_DELAY_FACTOR: u32 = 8;
-/// Several times what the largest archive needs.
-const MAX_OPEN_RANGES: usize = 32 * MAX_PARTS;
 /// The limit on the responses and entries of one session.
 const MAX_STEPS: usize = 2 * MAX_ENTRIES;
 const MAX_CAUSE_CHARS: usize = 200;
@@ -28,8 +27,7 @@ const MALFORMED: &str = "its responses do not follow the protocol";
 
 #[derive(Debug, Default)]
 pub(super) struct Session {
-    /// The ranges that remain, the oldest last, each with the source's digest if that is known.
-    ranges: Vec<(Range, Option<u64>)>,
+    ranges: Comparison,
     /// The entries to fetch.
     keys: VecDeque<Key>,
     /// The local entries that the source has removed.
@@ -52,7 +50,9 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) fn new(range: Range, wants_admissions: bool) -> Self {
-        Self { ranges: vec![(range, None)], wants_admissions, ..Self::default() }
+        let mut session = Self { wants_admissions, ..Self::default() };
+        session.ranges.push(range);
+        session
     }
 
     /// Repeats the request now, because it may have been lost.
@@ -143,13 +143,10 @@ impl Federation<'_> {
         if !session.keys.is_empty() {
             return Some(Request::Fetch(session.keys.iter().copied().collect()));
         }
-        while let Some((range, theirs)) = session.ranges.pop() {
-            let (digest, count) = digest(self.archive_index().range(range));
-            let has_expired = range.1.0 < self.recoverable_since();
-            if theirs != Some(digest) && !has_expired {
-                let proofs = (session.steps == 0).then(|| self.archive_proofs());
-                return Some(Request::Compare { range, digest, count, proofs, no_wait: false });
-            }
+        if let Some((range, digest, count)) = session.ranges.next_range(self.archive_index(), self.recoverable_since())
+        {
+            let proofs = (session.steps == 0).then(|| self.archive_proofs());
+            return Some(Request::Compare { range, digest, count, proofs, no_wait: false });
         }
         std::mem::take(&mut session.wants_admissions).then_some(Request::Admissions)
     }
@@ -177,28 +174,27 @@ impl Federation<'_> {
         response: Response,
     ) -> Result<(), String> {
         session.steps += 1;
-        if session.steps > MAX_STEPS || session.ranges.len() > MAX_OPEN_RANGES {
+        if session.steps > MAX_STEPS || session.ranges.is_overgrown() {
             return Err(MALFORMED.into());
         }
         if let Request::Compare { range, proofs: Some(_), .. } = request
             && range.1 < Range::ALL.1
             && session.lead >= Duration::from_secs(1)
         {
-            session.ranges.push((Range(range.1, (range.1.0.plus(session.lead), 0)), None));
+            session.ranges.push(Range(range.1, (range.1.0.plus(session.lead), 0)));
         }
         match (request, response) {
             (_, Response::Refused(cause)) => {
                 return Err(cause.chars().filter(|c| c.is_ascii() && !c.is_control()).take(MAX_CAUSE_CHARS).collect());
             }
             (Request::Compare { .. } | Request::Admissions, Response::Equal) => {}
-            (Request::Compare { range, .. }, Response::Parts(parts, lacks_older))
-                if parts.len() <= MAX_PARTS
-                    && parts.iter().all(|(part, _)| part != range && part.union(Some(*range)) == *range) =>
-            {
+            (Request::Compare { range, .. }, Response::Parts(parts, lacks_older)) => {
+                if !session.ranges.divide(*range, parts) {
+                    return Err(MALFORMED.into());
+                }
                 if lacks_older {
                     pull.fail("only the newest 500,000 messages of a room can be recovered");
                 }
-                session.ranges.extend(parts.into_iter().rev().map(|(part, digest)| (part, Some(digest))));
             }
             (Request::Compare { range, .. }, Response::Keys(keys)) if keys.len() <= MAX_KEYS => {
                 // The list has no times, so the entries of a range that has partly expired are judged one by one.

@@ -1,6 +1,8 @@
 //! Matches the messages that the primary room sends back (reflections) with those that this replica is holding back.
 
 use jid::{BareJid, Jid, ResourceRef};
+use warren_federation::clock;
+use warren_federation::wire::{self, Fmuc};
 use warren_model::{Direction, Seq};
 use warren_xmpp::{ChildRef, Condition, ErrorType, Kind, Stanza, StanzaError, ns};
 
@@ -8,10 +10,10 @@ use super::{
     DELIVERY_UNCONFIRMED, PRIMARY_UNREACHABLE, PendingMessage, REJECTED_BY_PRIMARY, current_nick_of, persistence,
 };
 use crate::federation::attachments::FileSource;
-use crate::federation::peering::Peering;
+use crate::federation::sender::Sender;
+use crate::federation::state::Peering;
 use crate::federation::topology::Topology;
-use crate::federation::wire::{self, Fmuc};
-use crate::federation::{Federation, Sender, inbound, nicks};
+use crate::federation::{Federation, nicks};
 use crate::state::{Nick, RoomView};
 
 impl Federation<'_> {
@@ -197,7 +199,7 @@ pub(in crate::federation) fn is_reordered_subject(
     // The subject that ends a catch-up has its time only in the delay element.
     let time = fmuc.t.or_else(|| wire::delay_stamp(&stanza.content));
     let (Some(current), Some(time)) = (view.log.subject(), time) else { return false };
-    if !topology.is_primary(peer) || !inbound::is_plausible_timestamp(view.now, time) {
+    if !topology.is_primary(peer) || !clock::is_plausible_timestamp(view.now, time) {
         return false;
     }
     let Some((_, id)) = wire::stanza_id(&stanza.content, peer) else { return false };

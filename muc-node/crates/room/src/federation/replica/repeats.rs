@@ -3,7 +3,7 @@
 
 use super::{PendingMessage, ReplicaQueue, persistence};
 use crate::feature::repeats;
-use crate::federation::FederationState;
+use crate::federation::state::FederationState;
 use crate::ids::MessageDigest;
 use crate::room::Room;
 use crate::state::Outbox;

@@ -7,17 +7,18 @@ use std::collections::BTreeMap;
 
 use jid::BareJid;
 use sha2::{Digest, Sha256};
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
+use warren_federation::sharing::delegation::Delegation;
+use warren_federation::sharing::signal::{element, id_of};
+use warren_federation::versioned::Version;
 use warren_model::fault::injected;
 use warren_model::{Affiliation, AffiliationRow, PeeringState};
 use warren_xmpp::El;
 
-use super::delegation::Delegation;
-use super::signal::{element, id_of};
+use super::offers::Offers;
+use crate::federation::Federation;
 use crate::federation::feature::PeerFeature;
-use crate::federation::peering::Event;
-use crate::federation::sharing::Offers;
-use crate::federation::versioned::Version;
-use crate::federation::{Federation, Loss};
 
 /// The hash of an entry's address. Records thus keep no address of an erased user.
 pub(super) type Key = u64;
@@ -69,7 +70,9 @@ impl Federation<'_> {
     /// Whether this room may handle a message from `peer` that requires this version of the offer.
     pub(super) fn admits_message_of(&mut self, peer: &BareJid, required: Version) -> bool {
         let shares = self.room.info.shares();
-        let Some(source) = shares.active_source().filter(|_| self.room.info.follows(peer)) else { return true };
+        let Some(source) = shares.active_source().filter(|_| self.room.info.policy().follows(peer)) else {
+            return true;
+        };
         let stored = if source.room == *peer { source.version() } else { shares.enforced_version() };
         if stored >= required {
             self.room.federation.sharing.has_heard_source |= self.room.federation.has_active_uplink_to(peer);

@@ -6,6 +6,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::records::Record;
+use warren_federation::sharing::copy;
+use warren_federation::sharing::shares::CopyKind;
+use warren_federation::sharing::snapshot::{Entry, Notes, Snapshot, serialised_settings};
+use warren_federation::versioned::Version;
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::recovery::Recovery;
@@ -13,13 +18,9 @@ use warren_model::{Affiliation, PeerConfig, RoomConfig};
 
 use super::access::{EVERYBODY, Key, key_of};
 use super::invitations::next_site;
-use super::snapshot::{Entry, Notes, Snapshot, serialised_settings};
 use super::state_recovery::{CopyReport, Mismatch};
-use super::{CopyKind, copy};
 use crate::feature::config;
 use crate::federation::Federation;
-use crate::federation::records::Record;
-use crate::federation::versioned::Version;
 
 /// The maximum number of changes whose time a room remembers.
 const MAX_CHANGES: usize = 1024;

@@ -5,18 +5,20 @@
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
+use warren_federation::sharing::copy;
+use warren_federation::sharing::shares::CopyKind;
+use warren_federation::sharing::signal::{Header, MAX_REASON_CHARS, Part, element, truncate};
+use warren_federation::sharing::snapshot::{Entry, created_element};
+use warren_federation::sharing::terms::{self, Assembly};
+use warren_federation::site::{hosting_hub, is_hub};
 use warren_model::fault::injected;
 use warren_model::sharing::Shareability;
-use warren_model::{Affiliation, BookmarkFor, PeerConfig, RoomConfig, RoomCreation};
+use warren_model::{Affiliation, BookmarkFor, RoomConfig, RoomCreation};
 use warren_xmpp::form::is_true;
 use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, StanzaError, ns};
 
 use super::invitations::next_site;
 use super::offers::is_final;
-use super::signal::{Header, Part, element};
-use super::snapshot::{Entry, created_element};
-use super::terms::{self, Assembly};
-use super::{CopyKind, MAX_REASON_CHARS, copy, truncate};
 use crate::feature::config;
 use crate::feature::settings::{ControlledBy, Kind, Setting, flag};
 use crate::federation::{Federation, holding};
@@ -62,23 +64,6 @@ pub(super) struct MovedFrom {
     pub session: Option<String>,
 }
 
-fn is_hub(site: &Site) -> bool {
-    site.peers.values().any(PeerConfig::gets_public_rooms)
-}
-
-fn hosting_hub(site: &Site) -> Option<&PeerConfig> {
-    if is_hub(site) { None } else { site.peers.values().find(|peer| peer.hosts_public_rooms()) }
-}
-
-/// The hub to which the room is waiting to move.
-pub(crate) fn destination(info: &RoomInfo) -> Option<&str> {
-    if info.config().owners.all_sites && info.config().uplink().is_none() {
-        hosting_hub(info.site()).map(|hub| &*hub.domain)
-    } else {
-        None
-    }
-}
-
 /// Whether the configuration form omits `setting`, because the room cannot use it.
 pub(crate) fn omits(info: &RoomInfo, setting: &Setting) -> bool {
     SETTINGS.iter().any(|own| own.var == setting.var) && !info.config().owners.all_sites && obstacle(info).is_some()
@@ -108,7 +93,7 @@ pub(crate) fn review_form(info: &RoomInfo, owner: &Jid, config: &mut RoomConfig)
         }
         return Ok(());
     }
-    if destination(info).is_some() {
+    if info.policy().destination().is_some() {
         // The hub may already have the earlier settings, and its offer would undo the change.
         return Err(IS_MOVING);
     }
@@ -165,7 +150,7 @@ impl Federation<'_> {
         if info.shares().is_copy() {
             return None;
         }
-        copy::address(info.jid(), CopyKind::Followed, destination(info)?, info.site())
+        copy::address(info.jid(), CopyKind::Followed, info.policy().destination()?, info.site())
     }
 
     pub(super) fn maintain_move(&mut self) {

@@ -1,10 +1,11 @@
 //! Asks a site whether it still has the copy that it has confirmed.
 
 use jid::BareJid;
+use warren_federation::sharing::copy;
+use warren_federation::sharing::shares::CopyKind;
+use warren_federation::sharing::signal::element;
 
 use super::offers::{Offer, Offers};
-use super::signal::element;
-use super::{CopyKind, copy};
 use crate::federation::feature::PeerFeature;
 
 impl PeerFeature<'_, Offers> {

@@ -6,26 +6,24 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
-use serde::{Deserialize, Serialize};
+use warren_federation::peering::Event;
+use warren_federation::sharing::copy::{kind_at, on_demand_upstream};
+use warren_federation::sharing::shares::{CopyKind, Detachment, LocalAccess, Source};
+use warren_federation::sharing::signal::{
+    self, Header, Objection, Signal, Withdrawal, element, id_of, presence, version_of,
+};
+use warren_federation::sharing::terms::Assembly;
+use warren_federation::versioned::Version;
+use warren_federation::wire::{self, Control, Fmuc};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::rows::Tombstone;
 use warren_model::{Affiliation, LogKind, PeeringState, RoomConfig, RoomInstance, Row};
 use warren_xmpp::{Condition, PresenceType, Stanza, StanzaError, ns};
 
-use super::copy::kind_at;
 use super::offers::is_final;
-use super::signal::{self, Header, Objection, Signal, Withdrawal, element, id_of, version_of};
-use super::terms::Assembly;
-use super::{CopyKind, Source, presence};
 use crate::feature::{config, destroy};
-use crate::federation::Federation;
-use crate::federation::control::Control;
-use crate::federation::conversation::route;
-use crate::federation::on_demand::on_demand_upstream;
-use crate::federation::peering::Event;
-use crate::federation::versioned::Version;
-use crate::federation::wire::{self, Fmuc};
+use crate::federation::{Federation, conversation};
 use crate::io::{Deletion, Site};
 use crate::notice::{self, NoticeKind};
 use crate::state::DecodedRow;
@@ -34,35 +32,13 @@ const CHECK_ID: &str = "check";
 /// The longest interval at which a detached copy asks for a new offer.
 const MAX_PROBE_DELAY: Duration = Duration::from_hours(1);
 
-/// Why a copy is detached.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum Detachment {
-    /// The source has vanished, or has no record of the copy.
-    Lost,
-    /// The source has sent `<detach/>`.
-    Released,
-    /// The source is a detached copy itself. The two stay connected.
-    Upstream,
-}
-
-/// Who could read a copy since its withdrawal.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) enum LocalAccess {
-    /// The copy was open, so any restriction is this site's own.
-    Open,
-    /// The copy was members-only, and nobody has written in it since.
-    Members,
-    /// The copy was members-only, and has messages that its source has never seen.
-    MembersHaveWritten,
-}
-
 /// The response for a room that `tombstone` has replaced, if the stanza comes from its former source or copy.
 pub fn response_from_tombstone(tombstone: &Tombstone, stanza: &Stanza, site: &Site) -> Option<Bytes> {
     let peer = stanza.head.from.as_ref().filter(|_| stanza.head.type_ == PresenceType::Available)?.to_bare();
     site.peers.get(peer.domain().as_str()).filter(|peer| !peer.suspended)?;
     let fmuc = Fmuc::read(&stanza.content)?;
     if is_conversation(&tombstone.jid) {
-        return fmuc.conversation.filter(|offer| offer.is_continued).and_then(|_| route::refusal(stanza, site));
+        return fmuc.conversation.filter(|offer| offer.is_continued).and_then(|_| conversation::refusal(stanza, site));
     }
     let is_copy = kind_at(&tombstone.jid, site) == CopyKind::Invited;
     let withdrawn_at = tombstone.owner_hash.filter(|_| is_copy).map(Version);

@@ -2,13 +2,14 @@
 //! `muc-node restore` has written.
 
 use jid::BareJid;
+use warren_federation::sharing::copy;
+use warren_federation::sharing::shares::{CopyKind, Detachment, Source};
+use warren_federation::sharing::signal::Header;
+use warren_federation::site::is_gone;
 use warren_model::{PeerConfig, RoomConfig};
 
-use super::ending::Detachment;
-use super::signal::Header;
-use super::{CopyKind, Source, copy};
 use crate::federation::Federation;
-use crate::federation::holding::{is_gone, is_on_former_hub};
+use crate::federation::holding::is_on_former_hub;
 
 impl Federation<'_> {
     /// Applies `recover --former-hub`.

@@ -4,16 +4,19 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
+use warren_federation::sharing::copy;
+use warren_federation::sharing::shares::CopyKind;
+use warren_federation::sharing::signal::{MAX_REASON_CHARS, element, truncate};
+use warren_federation::sharing::terms::{Invitation, MAX_INVITATIONS};
 use warren_model::peer::route_to;
 use warren_model::people::Lookup;
 use warren_model::{Affiliation, PeerConfig, Vouch};
 use warren_xmpp::{Content, El};
 
-use super::signal::element;
-use super::terms::{Invitation, MAX_INVITATIONS};
-use super::{CopyKind, MAX_REASON_CHARS, all_sites, copy, truncate};
+use super::all_sites;
 use crate::feature::{affiliation, config, invite};
-use crate::federation::{Federation, Topology};
+use crate::federation::Federation;
+use crate::federation::topology::Topology;
 use crate::io::Site;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
@@ -242,7 +245,7 @@ impl Topology<'_> {
         if info.config().password.is_some() {
             return Err("a room with a password cannot be shared with another site".to_owned());
         }
-        if all_sites::destination(info).is_some() {
+        if info.policy().destination().is_some() {
             return Err(all_sites::IS_MOVING.to_owned());
         }
         if peer.suspended {

@@ -4,29 +4,36 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
-use crate::federation::versioned::{Published, Report, Retry, Version};
 use data_encoding::HEXLOWER;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use warren_federation::health::PeeringEvent;
+use warren_federation::reason::JoinRefusal;
+use warren_federation::records::Record;
+use warren_federation::sharing::copy;
+use warren_federation::sharing::delegation::Delegation;
+use warren_federation::sharing::shares::{CopyKind, Source};
+use warren_federation::sharing::signal::{
+    Header, MAX_REASON_CHARS, Withdrawal, element, id_of, presence, truncate, version_of,
+};
+use warren_federation::sharing::snapshot::Entry;
+use warren_federation::sharing::terms::{self, Invitation};
+use warren_federation::versioned::{Published, Report, Retry, Version};
+use warren_federation::wire;
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, AffiliationRow, Now, PeerConfig, PeeringState, RecordRow, RoomConfig};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, El, ErrorType, Stanza, StanzaError};
 
 use super::access::{Access, key_of};
-use super::delegation::Delegation;
 use super::invitations::next_site;
 use super::restore::Decisions;
 use super::restriction::Restricted;
-use super::signal::{Header, Withdrawal, element, id_of, version_of};
-use super::snapshot::Entry;
 use super::state_recovery::StateRecovery;
-use super::terms::{self, Invitation};
-use super::{CopyKind, MAX_REASON_CHARS, Source, copy, presence, truncate};
+use crate::federation::Federation;
 use crate::federation::feature::{PeerEvent, PeerFeature};
-use crate::federation::records::Record;
-use crate::federation::{Federation, JoinRefusal, PeeringEvent, Topology, wire};
+use crate::federation::topology::Topology;
 use crate::io::Effect;
 use crate::state::{Outbox, RoomInfo};
 

@@ -2,34 +2,27 @@
 //! have not reached the source yet.
 
 use jid::BareJid;
+use warren_federation::sharing::shares::Shares;
+use warren_federation::sharing::signal::{MAX_REASON_CHARS, truncate};
+use warren_federation::versioned::Version;
 use warren_model::Affiliation;
 use warren_model::fault::injected;
 use warren_xmpp::{Condition, El, ErrorType, IqType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::invitations::next_site;
-use super::{MAX_REASON_CHARS, Shares, truncate};
 use crate::feature::affiliation;
 use crate::feature::remote_owner::on_behalf_of;
 use crate::federation::Federation;
-use crate::federation::versioned::Version;
 use crate::notice::{self, NoticeKind};
 use crate::state::{Affiliations, Refusal};
 
-/// The maximum number of bans that wait for a copy's source.
-const MAX_QUEUED_BANS: usize = 256;
 /// The id of a queued ban is this prefix and the banned address.
 const BAN_ID_PREFIX: &str = "ban:";
 
-impl Shares {
-    pub(crate) fn can_queue_bans(&self, count: usize) -> bool {
-        self.active_source().is_some_and(|source| source.queued_bans.len() + count <= MAX_QUEUED_BANS)
-    }
-
-    /// Whether `user` is banned only from this copy, so that its source cannot lift the ban.
-    pub(crate) fn has_site_ban(&self, user: &BareJid, affiliations: &Affiliations) -> bool {
-        self.active_source().is_some_and(|source| !source.queued_bans.contains_key(user))
-            && is_local_ban(user, affiliations)
-    }
+/// Whether `user` is banned only from this copy, so that its source cannot lift the ban.
+pub(crate) fn has_site_ban(shares: &Shares, user: &BareJid, affiliations: &Affiliations) -> bool {
+    shares.active_source().is_some_and(|source| !source.queued_bans.contains_key(user))
+        && is_local_ban(user, affiliations)
 }
 
 fn is_local_ban(user: &BareJid, affiliations: &Affiliations) -> bool {

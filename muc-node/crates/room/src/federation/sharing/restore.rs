@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::sharing::signal::Objection;
+use warren_federation::versioned::Version;
 use warren_model::Affiliation;
 
 use super::access::{EVERYBODY, Key, key_of};
 use super::invitations::next_site;
-use super::signal::Objection;
+use super::offers::Offers;
 use crate::feature::affiliation::{self, MAX_AFFILIATION_BYTES};
 use crate::federation::Federation;
 use crate::federation::feature::PeerFeature;
-use crate::federation::sharing::Offers;
-use crate::federation::versioned::Version;
 use crate::io::Effect;
 use crate::notice::{self, NoticeKind};
 use crate::state::entry_bytes;

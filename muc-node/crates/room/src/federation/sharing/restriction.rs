@@ -5,17 +5,19 @@
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::sharing::signal::{Part, element, id_of, presence};
+use warren_federation::sharing::terms::{self, Assembly};
+use warren_federation::versioned::Version;
+use warren_federation::wire;
 use warren_model::{Affiliation, RoomConfig};
 use warren_xmpp::El;
 use warren_xmpp::broadcast::PeerClass;
 
-use super::signal::{Part, element, id_of};
-use super::terms::{self, Assembly};
-use super::{Offers, Shares, Source, presence};
-use crate::feature::{affiliation, config};
+use super::offers::Offers;
+use crate::feature::affiliation::{self, MAX_AFFILIATION_BYTES};
+use crate::feature::config;
+use crate::federation::Federation;
 use crate::federation::feature::PeerFeature;
-use crate::federation::versioned::Version;
-use crate::federation::{Federation, wire};
 
 /// What the standby knows about one ship's copy.
 #[derive(Debug, Default)]
@@ -27,28 +29,18 @@ pub(super) struct Restricted {
     repeat_at: Duration,
 }
 
-impl Shares {
-    /// The latest version of the source's offer whose removals and bans are in effect.
-    pub(super) fn enforced_version(&self) -> Version {
-        self.source.as_ref().map_or(Version::NONE, Source::version).max(self.restricted_at)
-    }
-
-    /// The element that states [`Self::enforced_version`] to the standby.
-    pub(in crate::federation) fn enforced_element(&self) -> El {
-        element("copy").attr("offer", id_of(self.enforced_version()))
-    }
-}
-
 impl PeerFeature<'_, Offers> {
     pub(super) fn handle_enforced_version(&mut self, ship: &BareJid, stored: Version) {
-        if self.room.info.site_terms(ship.domain().as_str()).is_some() && ship.node() == self.room.info.jid().node() {
+        if self.room.info.policy().site_terms(ship.domain().as_str()).is_some()
+            && ship.node() == self.room.info.jid().node()
+        {
             self.state.restricted.insert(ship.domain().as_str().into(), Restricted { stored, ..Restricted::default() });
         }
     }
 
     /// The element that the standby's message for `ship` needs, if any. Sends the restriction first.
     pub(super) fn require_restriction(&mut self, ship: &BareJid) -> Option<El> {
-        let required = self.room.info.site_terms(ship.domain().as_str())?.requires;
+        let required = self.room.info.policy().site_terms(ship.domain().as_str())?.requires;
         let retry = self.policy().peer_timers(ship).retry;
         let known = self.state.restricted.entry(ship.domain().as_str().into()).or_default();
         if known.stored >= required {
@@ -109,7 +101,7 @@ impl Federation<'_> {
         for (user, _) in terms.entries.iter().filter(|(_, value)| **value == Affiliation::Outcast) {
             let affiliations = &self.room.affiliations;
             // Restrictions lift no ban, so their sum needs a bound. A complete offer fits beside the previous one.
-            let fits = affiliations.bytes(true) < 2 * affiliation::MAX_AFFILIATION_BYTES;
+            let fits = affiliations.bytes(true) < 2 * MAX_AFFILIATION_BYTES;
             if affiliations.get(user).map_or(fits, |row| row.value != Affiliation::Outcast) {
                 affiliation::set(self.room, user, Affiliation::Outcast, None, None, true);
             }

@@ -6,6 +6,13 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::records::Record;
+use warren_federation::sharing::copy;
+use warren_federation::sharing::shares::CopyKind;
+use warren_federation::sharing::signal::{self, Header, Part, element, id_of, version_of};
+use warren_federation::sharing::snapshot::{Entry, Snapshot, created_element};
+use warren_federation::sharing::terms::Assembly;
+use warren_federation::versioned::{Retry, Version};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Affiliation, RecordRow};
 use warren_xmpp::El;
@@ -13,15 +20,10 @@ use warren_xmpp::El;
 use super::access::{Key, key_of};
 use super::adoption::Journal;
 use super::all_sites::MovedFrom;
-use super::signal::{Header, Part, element, id_of, version_of};
-use super::snapshot::{Entry, Snapshot, created_element};
-use super::terms::Assembly;
-use super::{CopyKind, Offers, copy};
+use super::offers::Offers;
 use crate::federation::Federation;
 use crate::federation::feature::PeerFeature;
-use crate::federation::records::Record;
 use crate::federation::recovery::Gate;
-use crate::federation::versioned::{Retry, Version};
 
 /// Outlasts the re-creation of the resources after a restore, which briefly withdraws the offers.
 const UNSHARED_GRACE: Duration = Duration::from_secs(15);
@@ -298,7 +300,7 @@ impl Federation<'_> {
             && !self.room.info.shares().is_cut_off()
         {
             if self.offers().may_ask(&source) {
-                self.offers().send_signal(&source, None, super::signal::accepted());
+                self.offers().send_signal(&source, None, signal::accepted());
             }
             return Some(RoomProgress::default());
         }

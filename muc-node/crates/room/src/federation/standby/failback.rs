@@ -7,13 +7,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::outage::reports::MAX_REPORTED_ROOMS;
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
+use warren_federation::wire::{self, Announcement};
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::{El, ns};
 
-use crate::federation::announcements::Announcement;
-use crate::federation::outage::MAX_REPORTED_ROOMS;
-use crate::federation::peering::Event;
-use crate::federation::{Federation, Loss, wire};
+use crate::federation::Federation;
 
 /// How long the hub lets a ship wait for a standby that has not joined.
 const MAX_WAIT_FOR_STANDBY: Duration = Duration::from_mins(1);

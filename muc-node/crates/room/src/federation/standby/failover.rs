@@ -7,14 +7,18 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
+use warren_federation::peering::Event;
+use warren_federation::reason::Loss;
+use warren_federation::records::Record;
+use warren_federation::versioned::Retry;
+use warren_federation::wire;
 use warren_model::fault::injected;
 use warren_model::{Direction, Flavour, PeeringState, RecordRow, RoomInstance};
 use warren_xmpp::{El, PresenceType, StanzaWriter, ns};
 
-use crate::federation::peering::{Event, Peering};
-use crate::federation::records::Record;
-use crate::federation::versioned::Retry;
-use crate::federation::{Federation, Loss, Topology, wire};
+use crate::federation::Federation;
+use crate::federation::state::Peering;
+use crate::federation::topology::Topology;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// The stanza id of a probe, by which an error is told from the rejection of a join.

@@ -4,13 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::wire::{Fmuc, Resumed};
 use warren_model::{LogKind, Seq};
 use warren_xmpp::El;
 
-use crate::federation::control::Resumed;
-use crate::federation::peering::Peering;
 use crate::federation::seen::{self, Claims};
-use crate::federation::wire::Fmuc;
+use crate::federation::state::Peering;
 use crate::federation::{Federation, gap};
 use crate::notice;
 use crate::payload::Payload;
@@ -36,7 +35,7 @@ impl Covered {
 impl Federation<'_> {
     /// Whether the join of `peer` follows a move between the hub and the standby.
     pub(in crate::federation) fn is_moving_to(&self, peer: &BareJid) -> bool {
-        self.room.federation.standby.failover.is_marked && self.room.info.follows(peer)
+        self.room.federation.standby.failover.is_marked && self.room.info.policy().follows(peer)
     }
 
     /// States in such a join what this copy has. The response covers only the origins that have a `<seen/>`.

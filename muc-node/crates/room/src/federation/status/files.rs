@@ -2,30 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use serde::{Deserialize, Serialize};
+use warren_federation::status::report::FileStatus;
 use warren_model::files::{FileId, FileQuery, FileState};
 use warren_model::{Query, QueryResult, RoomId};
 
 use crate::io::ReadId;
 use crate::reader::Reader;
 use crate::state::Outbox;
-
-/// The state of a message's files on one site. Of several files, the least state counts.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub enum FileStatus {
-    /// The site is being asked.
-    Unreported,
-    /// The site has only a link to another site's copy.
-    Link,
-    /// The site has no space for the file, or cannot get it.
-    Missing,
-    /// The file or its confirmation is on its way.
-    Waiting,
-    /// The site fetches the original when a user asks for it.
-    OnRequest,
-    /// The site has the whole file.
-    Stored,
-}
 
 #[derive(Debug, Default)]
 pub(super) struct LocalFiles {

@@ -7,17 +7,17 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::status::report::Report;
+use warren_federation::status::signal::{Answer, MAX_ITEMS, MAX_ITEMS_BYTES, Question, States, list_version};
+use warren_federation::wire;
 use warren_model::files::FileId;
 use warren_xmpp::El;
 use warren_xmpp::broadcast::PeerClass;
 
-use super::report::{Report, Route, Routes};
-use super::signal::{Answer, MAX_ITEMS, MAX_ITEMS_BYTES, Question, States, list_version};
+use super::routes::{Route, Routes};
 use super::{Asked, DeliveryStatus, Watch};
 use crate::feature::delivery;
 use crate::federation::feature::{FederationView, PeerFeature};
-use crate::federation::policy::Policy;
-use crate::federation::wire;
 
 const REVIEW_DELAY: Duration = Duration::from_millis(100);
 /// The further delay for each pair of a watched message and a site.
@@ -68,7 +68,7 @@ pub(super) struct Pace {
 
 impl Pace {
     pub(super) fn of(room: FederationView<'_>, peer: &BareJid) -> Self {
-        let timeout = Policy::of(room.info).peer_timers(peer).ack_timeout;
+        let timeout = room.info.policy().peer_timers(peer).ack_timeout;
         let retry = timeout * 2;
         if room.info.has_slow_link(peer) {
             Self { is_slow: true, interval: timeout / 6, patience: timeout / 3, retry, refresh: timeout * 20 }

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_federation::status::signal::{Answer, Question, list_version};
 
-use super::report::Routes;
 use super::review::Pace;
-use super::signal::{Answer, Question, list_version};
+use super::routes::Routes;
 use super::{Asked, DeliveryStatus};
 use crate::federation::feature::PeerFeature;
 

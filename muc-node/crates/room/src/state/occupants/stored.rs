@@ -5,9 +5,9 @@ use smallvec::smallvec;
 use warren_model::{OccupantRow, Row, Seq};
 use warren_xmpp::{Content, El, ns};
 
-use super::{Home, Nick, Occupant, Occupants, Session};
+use super::{Home, Occupant, Occupants, Session};
 use crate::io::Effect;
-use crate::state::{Outbox, RoomInfo, RoomLog};
+use crate::state::{Nick, Outbox, RoomInfo, RoomLog};
 
 impl Occupants {
     /// Stores a change of an occupant's presence. The change is not added to the room log. It is written within a

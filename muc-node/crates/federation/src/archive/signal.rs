@@ -1,0 +1,206 @@
+//! The signals of a recovery. Each is compressed CBOR, and travels in pieces, so that a long message neither exceeds a
+//! stanza limit nor holds up chat on a slow link.
+
+use std::collections::BTreeMap;
+use std::io::{Read, Write};
+
+use bytes::Bytes;
+use data_encoding::BASE64;
+use flate2::Compression;
+use flate2::bufread::DeflateDecoder;
+use flate2::write::DeflateEncoder;
+use jid::{BareJid, Jid, ResourcePart};
+use serde::{Deserialize, Serialize};
+use serde_bytes::ByteBuf;
+use warren_model::files::FileId;
+use warren_model::{LogKind, UnixMs};
+use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter, ns};
+
+use super::index::{Key, Range, State, hash};
+use crate::ids::may_be_issued_by;
+use crate::versioned::Version;
+use crate::wire;
+
+pub const MAX_ID_BYTES: usize = 256;
+
+/// The name of the element. It is also the `id` of its presence, by which the room recognises an error.
+const NAME: &str = "archive";
+/// In Base64, such a piece fits in the smallest stanza limit that RFC 6120 allows.
+const PIECE_BYTES: usize = 6 << 10;
+/// Occupies a link of 9,600 bit/s for about half a second.
+const SLOW_PIECE_BYTES: usize = 512;
+/// The limit on a signal, both compressed and not.
+const MAX_SIGNAL_BYTES: usize = 4 << 20;
+/// The limit on the entries in one list or request.
+pub const MAX_KEYS: usize = 128;
+/// The limit on the parts into which a source divides a range.
+pub(super) const MAX_PARTS: usize = 8;
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Signal {
+    Request(u64, Request),
+    /// Has the number of the request, and the time on the source's clock.
+    Response(u64, UnixMs, Response),
+    /// The sender has recovered entries in this range.
+    Changed(Version, Range),
+    Noted(Version),
+}
+
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub enum Request {
+    Compare {
+        range: Range,
+        digest: u64,
+        count: usize,
+        /// Only in the first request: evidence of the sender's oldest messages.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        proofs: Option<Vec<u64>>,
+        /// The source should no longer wait for the peering.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        no_wait: bool,
+    },
+    Fetch(Vec<Key>),
+    /// Asks a hub or its standby since when each site may read the room.
+    Admissions,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub enum Response {
+    Equal,
+    /// Ascending ranges that cover the source's entries, with their digests. The flag is set if the source has older
+    /// entries than it can serve.
+    Parts(Vec<(Range, u64)>, bool),
+    /// The entries of the range. The flag marks those that the source has received from upstream.
+    Keys(Vec<(Key, State, bool)>),
+    /// The number of requested keys that were handled, and those of their entries that exist.
+    Entries(usize, Vec<Archived>),
+    Admissions(BTreeMap<Box<str>, UnixMs>),
+    Wait,
+    Refused(String),
+    /// Stands for a stanza error: the source has been destroyed, and so holds nothing.
+    #[serde(skip)]
+    NoRoom,
+}
+
+/// A message or subject of the source's log.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Archived {
+    pub id: Box<str>,
+    /// The room that has issued `id`.
+    pub by: BareJid,
+    pub time: UnixMs,
+    pub written: Option<UnixMs>,
+    pub subject: bool,
+    pub author: Option<Jid>,
+    pub nick: Box<str>,
+    pub client_id: Option<Box<str>>,
+    pub lang: Option<Box<str>>,
+    pub state: State,
+    /// The child elements, or the `<retracted/>` that has replaced them.
+    pub xml: ByteBuf,
+    pub files: Vec<FileId>,
+}
+
+impl Signal {
+    pub fn to_stanzas(&self, room: &BareJid, peer: &BareJid, has_slow_link: bool) -> Vec<Bytes> {
+        let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
+        let mut plain = Vec::new();
+        // Writing plain data into a `Vec` cannot fail.
+        let _ = ciborium::into_writer(self, &mut plain);
+        let data = encoder.write_all(&plain).and_then(|()| encoder.finish()).unwrap_or_default();
+        // A room assembles only the responses that it expects.
+        let is_paced = matches!(self, Self::Response(..)) && has_slow_link;
+        let pieces = data.chunks(if is_paced { SLOW_PIECE_BYTES } else { PIECE_BYTES });
+        let count = pieces.len();
+        let set = format!("{:08x}", hash(&[&data]) >> 32);
+        let stanza = |(index, piece): (usize, &[u8])| {
+            let mut element = El::ns(NAME, ns::WARREN_FMUC);
+            if count > 1 {
+                element = element.attr("id", &set).attr("n", index.to_string()).attr("of", count.to_string());
+            }
+            let fmuc = wire::control_element().child(element.text(&BASE64.encode(piece)));
+            StanzaWriter::new(PresenceType::Available).from(room.as_str()).id(Some(NAME)).el(fmuc).finish().to(peer)
+        };
+        pieces.enumerate().map(stanza).collect()
+    }
+
+    fn decode(data: &[u8]) -> Option<Self> {
+        let mut plain = Vec::new();
+        DeflateDecoder::new(data).take(MAX_SIGNAL_BYTES as u64).read_to_end(&mut plain).ok()?;
+        ciborium::from_reader(&plain[..]).ok()
+    }
+}
+
+pub fn has_signal_id(stanza: &Stanza) -> bool {
+    stanza.head.kind() == Kind::Presence && stanza.head.id.as_deref() == Some(NAME)
+}
+
+/// The content of one `<archive/>` element.
+pub struct Piece {
+    set: String,
+    index: usize,
+    count: usize,
+    data: Vec<u8>,
+}
+
+impl Piece {
+    pub fn read(stanza: &Stanza) -> Option<Self> {
+        let children = stanza.content.find("fmuc", ns::FMUC)?.children();
+        let element = children.find(NAME, ns::WARREN_FMUC)?;
+        let number = |name, default| element.attr(name).map_or(Some(default), |text| text.parse::<usize>().ok());
+        let piece = Self {
+            set: element.attr("id").unwrap_or_default().into_owned(),
+            index: number("n", 0)?,
+            count: number("of", 1)?,
+            data: BASE64.decode(element.text().as_bytes()).ok()?,
+        };
+        let total_bytes = piece.count.saturating_mul(piece.data.len().max(SLOW_PIECE_BYTES));
+        (piece.index < piece.count && total_bytes <= MAX_SIGNAL_BYTES).then_some(piece)
+    }
+
+    pub fn is_whole(&self) -> bool {
+        self.count == 1
+    }
+
+    pub fn into_signal(self) -> Option<Signal> {
+        if self.is_whole() { Signal::decode(&self.data) } else { None }
+    }
+}
+
+/// The pieces of a response that have arrived. A repeated response fills their gaps.
+#[derive(Debug, Default)]
+pub struct Assembly {
+    set: String,
+    count: usize,
+    pieces: BTreeMap<usize, Vec<u8>>,
+}
+
+impl Assembly {
+    pub fn add(&mut self, piece: Piece) -> Option<Signal> {
+        if piece.set != self.set || piece.count != self.count {
+            *self = Self { set: piece.set, count: piece.count, pieces: BTreeMap::new() };
+        }
+        self.pieces.insert(piece.index, piece.data);
+        if self.pieces.len() < self.count {
+            return None;
+        }
+        Signal::decode(&std::mem::take(&mut self.pieces).into_values().flatten().collect::<Vec<_>>())
+    }
+}
+
+impl Archived {
+    pub fn kind(&self) -> LogKind {
+        if self.subject { LogKind::Subject } else { LogKind::Message }
+    }
+
+    /// The strings have not passed an XML parser, and end up in stanzas.
+    pub fn is_well_formed(&self, max_bytes: usize) -> bool {
+        let texts = [Some(&self.id), self.client_id.as_ref(), self.lang.as_ref()].into_iter().flatten();
+        let is_xml_char = |c: char| matches!(c, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..);
+        (1..=MAX_ID_BYTES).contains(&self.id.len())
+            && may_be_issued_by(&self.id, &self.by)
+            && texts.clone().all(|text| text.chars().all(is_xml_char))
+            && texts.map(|text| text.len()).sum::<usize>() + self.xml.len() <= max_bytes
+            && (self.nick.is_empty() || ResourcePart::new(&self.nick).is_ok())
+    }
+}

@@ -1,0 +1,62 @@
+//! What a room reports to its node about its peerings, for the status, the metrics and the log.
+
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::{Direction, PeeringStatus, UnixMs};
+use warren_xmpp::Stanza;
+
+use crate::files::failure::TransferFailure;
+use crate::gap::{Gap, GapDirection, GapStatus};
+use crate::reason::{JoinRefusal, PeeringReason};
+
+/// A snapshot of one peering.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeeringHealth<'a> {
+    /// The local room.
+    pub room: &'a BareJid,
+    /// The remote room.
+    pub peer: &'a BareJid,
+    /// Which room joins the other.
+    pub direction: Direction,
+    /// The state. After a refused join it stays `Rejected` until the refusal ends, even while the joining room retries.
+    pub state: PeeringStatus,
+    /// The cause of the state.
+    pub reason: &'a PeeringReason,
+    /// When the state last changed.
+    pub since: UnixMs,
+    /// The number of room log entries that the peer has not acknowledged.
+    pub backlog: u64,
+    /// The monotonic time since which the oldest of those entries has been waiting.
+    pub waiting_since: Option<Duration>,
+    /// The size of the stanzas sent to the remote room since the local room was loaded.
+    pub bytes_sent: u64,
+    /// The approximate size of the stanzas received from the remote room since the local room was loaded.
+    pub bytes_received: u64,
+    /// How far the clock of the remote room is ahead. It is 0 unless the rooms are connected and have measured it.
+    pub clock_offset_ms: i64,
+    /// Set if one of the rooms lacks messages of the other.
+    pub gap: Option<GapStatus>,
+}
+
+/// An event that concerns the federation with one remote room.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PeeringEvent {
+    /// The state of the peering, or its cause, has changed.
+    Changed(PeeringStatus, PeeringReason),
+    /// This site has refused a join of the remote room.
+    JoinRefused(JoinRefusal),
+    /// One of the two rooms lacks messages, or may lack some.
+    Gap(GapDirection, Gap),
+    /// This room has stopped fetching a file from the remote room.
+    TransferFailed(TransferFailure),
+}
+
+/// Estimates the serialised size of a received stanza, which the parser does not keep.
+pub fn received_bytes(stanza: &Stanza) -> u64 {
+    /// The tags and the attribute names of a typical stanza.
+    const MARKUP_BYTES: usize = 50;
+    let head = &stanza.head;
+    let addresses: usize = [&head.from, &head.to].into_iter().flatten().map(|jid| jid.as_str().len()).sum();
+    (MARKUP_BYTES + addresses + head.id.as_deref().map_or(0, str::len) + stanza.content.bytes().len()) as u64
+}

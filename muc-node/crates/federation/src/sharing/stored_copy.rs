@@ -1,0 +1,17 @@
+//! Recognises a copy of another site's room from its stored rows, for callers that do not load the room.
+
+use jid::BareJid;
+use warren_model::RecordRow;
+
+use super::shares::Shares;
+use crate::records::{self, Record};
+
+/// The key of the record that [`is_copy`] needs.
+pub fn record_key(room: &BareJid) -> Box<str> {
+    records::key(Shares::KIND, room)
+}
+
+/// Whether the room with this record is a copy, or was one until a withdrawal.
+pub fn is_copy(record: RecordRow) -> bool {
+    Shares::from_records(&[record]).is_copy()
+}

@@ -1,0 +1,113 @@
+//! The configuration of the site, as far as rooms need it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use jid::{BareJid, Jid};
+use warren_model::config::ServiceTimers;
+use warren_model::people::People;
+use warren_model::recovery::Recovery;
+use warren_model::{
+    Ban, Blocklists, FilesConfig, GUEST_PREFIX, Group, Groups, PeerConfig, Retention, RoomCreation, Secret,
+    ServiceBans, ServiceLimits, Staff, UnixMs,
+};
+
+/// The site-wide configuration that rooms need. All rooms share one instance, which is replaced on every change.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Site {
+    /// The domain of the rooms.
+    pub domain: Box<str>,
+    /// The domains of the site's own users. Other sites may not relay stanzas on behalf of these users.
+    pub home_domains: BTreeSet<Box<str>>,
+    /// The other sites that may share rooms with this one, keyed by the domain of their room service.
+    pub peers: BTreeMap<Box<str>, PeerConfig>,
+    /// Timeouts and grace periods.
+    pub timers: ServiceTimers,
+    /// Rate and size limits.
+    pub limits: ServiceLimits,
+    /// Which users may create a room by joining an unused address.
+    pub room_creation: RoomCreation,
+    /// How long user-created rooms keep their messages, and how many. `None` while the site has no MucService.
+    pub retention: Option<Retention>,
+    /// Whether user-created rooms have their archive disabled.
+    pub archive_disabled: bool,
+    /// The service's administrators and contact addresses.
+    pub staff: Staff,
+    /// The end of the announced maintenance window, if there is one.
+    pub maintenance_until: Option<UnixMs>,
+    /// The users and domains that are banned from all rooms.
+    pub bans: ServiceBans,
+    /// The domain of the site's direct users, if it has any.
+    pub direct_domain: Option<Box<str>>,
+    /// Whether the site sends push notifications to its direct users.
+    pub has_push: bool,
+    /// The groups of the direct users. While this is `None`, rooms keep the affiliations that groups have granted.
+    pub groups: Option<Arc<Groups>>,
+    /// The addresses that the direct users block. `None` until the node has read them.
+    pub blocklists: Option<Arc<Blocklists>>,
+    /// The names and the people of this site and of the others in its fleet.
+    pub people: Arc<People>,
+    /// The limits for files and their base URL, if the site stores any.
+    pub files: Option<FilesConfig>,
+    /// The key with which a room recognises the uploader of a file.
+    pub file_key: Secret,
+    /// Whether a room may move to a node that would store an overtaking message a second time, and ignore files.
+    pub has_older_nodes: bool,
+    /// The last trusted time, while deletion by age is paused after a jump of the clock.
+    pub expiry_paused_at: Option<UnixMs>,
+    /// The open recovery from the peers.
+    pub recovery: Option<Recovery>,
+}
+
+impl Site {
+    /// The time at which to measure an age that deletes something, if the wall clock shows `now`.
+    pub fn expiry_time(&self, now: UnixMs) -> UnixMs {
+        self.expiry_paused_at.map_or(now, |paused_at| paused_at.min(now))
+    }
+
+    /// Whether `user` is a guest of this site. Guests have addresses in a home domain, but not the rights of its users.
+    pub fn is_guest(&self, user: &Jid) -> bool {
+        user.as_str().starts_with(GUEST_PREFIX) && self.direct_domain.as_deref() == Some(user.domain().as_str())
+    }
+
+    /// The service administrators, by address and by group.
+    pub fn admins(&self) -> impl Iterator<Item = &BareJid> {
+        self.staff.admins.iter().chain(self.groups.iter().flat_map(|groups| groups.members(&Group::Admins)))
+    }
+
+    /// Whether `user` is a service administrator.
+    pub fn is_admin(&self, user: &BareJid) -> bool {
+        self.staff.admins.contains(user)
+            || self.groups.as_ref().is_some_and(|groups| groups.members(&Group::Admins).contains(user))
+    }
+
+    /// Whether `user` is a direct user other than a guest.
+    pub fn is_account(&self, user: &Jid) -> bool {
+        self.direct_domain.as_deref() == Some(user.domain().as_str()) && !self.is_guest(user)
+    }
+
+    /// Whether `user` is one of the site's own users.
+    pub fn is_home_user(&self, user: &Jid) -> bool {
+        self.home_domains.contains(user.domain().as_str()) && !self.is_guest(user)
+    }
+
+    /// The service-wide ban of a user whose address this site has authenticated. The service's administrators are
+    /// exempt.
+    pub fn ban_of_local_user(&self, user: &Jid) -> Option<&Ban> {
+        self.bans.covering(user).filter(|_| !self.is_admin(&user.to_bare()))
+    }
+}
+
+pub fn is_hub(site: &Site) -> bool {
+    site.peers.values().any(PeerConfig::gets_public_rooms)
+}
+
+pub fn hosting_hub(site: &Site) -> Option<&PeerConfig> {
+    if is_hub(site) { None } else { site.peers.values().find(|peer| peer.hosts_public_rooms()) }
+}
+
+/// Whether the site `domain` is no longer a peer.
+pub fn is_gone(domain: &str, site: &Site) -> bool {
+    let peer = site.peers.get(domain);
+    peer.is_none_or(|peer| peer.streams.pairing.as_ref().is_some_and(|pairing| pairing.policy.is_revoked))
+}

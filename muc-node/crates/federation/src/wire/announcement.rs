@@ -1,0 +1,110 @@
+//! The values that a room announces to a connected peer, and their confirmation.
+
+use jid::BareJid;
+use warren_model::UnixMs;
+use warren_xmpp::{ChildRef, El, ns};
+
+use super::{MAX_PATH_ROOMS, parse_rooms};
+use crate::outage::reports::MAX_REPORTED_ROOMS;
+use crate::versioned::Version;
+
+/// The kind of an [`Announcement`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Topic {
+    Path,
+    Total,
+    Away,
+    Unreachable,
+    Serving,
+    Sites,
+}
+
+impl Topic {
+    /// The name of the element.
+    fn name(self) -> &'static str {
+        match self {
+            Self::Path => "path",
+            Self::Total => "total",
+            Self::Away => "away",
+            Self::Unreachable => "unreachable",
+            Self::Serving => "serving",
+            Self::Sites => "sites",
+        }
+    }
+
+    fn parse(name: &str) -> Option<Self> {
+        [Self::Path, Self::Total, Self::Away, Self::Unreachable, Self::Serving, Self::Sites]
+            .into_iter()
+            .find(|topic| topic.name() == name)
+    }
+}
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Announcement {
+    /// The sender's chain of upstream rooms up to the root of the federation tree, nearest first.
+    Path(Vec<BareJid>),
+    /// The number of people in the room, except those who take part through the receiver.
+    Total(u32),
+    /// The sender's site is in maintenance until this time.
+    Away(UnixMs),
+    /// The rooms that the sender cannot reach, directly or through its other peers.
+    Unreachable(Vec<BareJid>),
+    /// The rooms that are joined to the sender, which is the receiver's standby.
+    Serving(Vec<BareJid>),
+    /// The site list in the sender's answers about the delivery status may lack a site.
+    Sites,
+}
+
+impl Announcement {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        Some(match Topic::parse(element.name)? {
+            Topic::Path => Self::Path(parse_rooms(&element.text(), MAX_PATH_ROOMS)),
+            Topic::Total => Self::Total(element.attr("n")?.parse().ok()?),
+            Topic::Away => Self::Away(element.attr("until")?.parse().ok()?),
+            Topic::Sites => Self::Sites,
+            Topic::Serving => Self::Serving(parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
+            Topic::Unreachable => Self::Unreachable(parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
+        })
+    }
+
+    pub fn topic(&self) -> Topic {
+        match self {
+            Self::Path(_) => Topic::Path,
+            Self::Total(_) => Topic::Total,
+            Self::Away(_) => Topic::Away,
+            Self::Unreachable(_) => Topic::Unreachable,
+            Self::Serving(_) => Topic::Serving,
+            Self::Sites => Topic::Sites,
+        }
+    }
+
+    /// Builds the element, with a version if the peer has negotiated them.
+    pub fn to_element(&self, version: Option<Version>) -> El {
+        let element = El::ns(self.topic().name(), ns::WARREN_FMUC).attr_opt("v", version.map(|it| it.to_string()));
+        let list = |rooms: &[BareJid]| rooms.iter().map(|room| room.as_str()).collect::<Vec<_>>().join(" ");
+        match self {
+            Self::Path(rooms) => element.text(&list(&rooms[..rooms.len().min(MAX_PATH_ROOMS)])),
+            Self::Total(total) => element.attr("n", total.to_string()),
+            Self::Away(until) => element.attr("until", until.to_string()),
+            Self::Unreachable(rooms) | Self::Serving(rooms) => element.text(&list(rooms)),
+            Self::Sites => element,
+        }
+    }
+}
+
+/// The `<known/>` element: the version of a topic that the sender has.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Known {
+    pub topic: Topic,
+    pub version: Version,
+}
+
+impl Known {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        Some(Self { topic: Topic::parse(&element.attr("type")?)?, version: element.attr("v")?.parse().ok()? })
+    }
+
+    pub fn to_element(self) -> El {
+        El::ns("known", ns::WARREN_FMUC).attr("type", self.topic.name()).attr("v", self.version.to_string())
+    }
+}

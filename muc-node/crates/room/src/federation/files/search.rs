@@ -1,0 +1,81 @@
+//! Runs the rounds of the search for a file. [`Suppliers`] chooses the peer to ask, and judges each round.
+
+use jid::BareJid;
+use warren_federation::files::failure::TransferFailure;
+use warren_federation::files::suppliers::{NextRound, Suppliers};
+use warren_model::files::{FileId, FileState};
+use warren_model::{Query, QueryResult, Seq};
+
+use super::{Purpose, Read, Transfers};
+use crate::federation::feature::PeerFeature;
+use crate::federation::state::PeerParts;
+use crate::payload::Payload;
+use crate::reader::Reader;
+
+impl PeerFeature<'_, Transfers> {
+    pub(super) fn suppliers(&self) -> Suppliers<'_, PeerParts> {
+        let peerings = &self.room.federation.peerings;
+        Suppliers { policy: self.policy(), peerings, sources: &self.state.retries.sources, access: self }
+    }
+
+    /// Called when no reachable peer is left to ask. Widens the search, gives up, or schedules the next round.
+    pub(super) fn end_round(&mut self, id: FileId) {
+        let Some(download) = self.state.pending.downloads.get(&id) else { return };
+        let retry = self.policy().peer_timers(&download.supplier).retry;
+        match self.suppliers().next_round(download) {
+            Some(NextRound::ReadOrigin) => self.read_origin(id),
+            Some(NextRound::OnRequest) => self.end_download(id, FileState::OnRequest),
+            Some(NextRound::Fail(failure)) => self.fail_download(id, failure),
+            Some(NextRound::Retry { may_arrive }) => {
+                let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
+                download.await_next_round(may_arrive, retry, self.now.mono);
+                self.check_file(id);
+            }
+            None => {}
+        }
+    }
+
+    /// Called when the source of a file asks this room for it.
+    pub(super) fn handle_mutual_wait(&mut self, id: FileId) {
+        if let Some(download) = self.state.pending.downloads.get_mut(&id)
+            && !std::mem::replace(&mut download.search.is_mutual, true)
+        {
+            self.read_origin(id);
+        }
+    }
+
+    /// Called when an upstream room that is not the source of a file asks this room for it.
+    pub(super) fn handle_upstream_wait(&mut self, peer: &BareJid, id: FileId) {
+        if let Some(download) = self.state.pending.downloads.get_mut(&id) {
+            download.search.waiting_upstream.insert(peer.clone());
+        }
+    }
+
+    fn read_origin(&mut self, id: FileId) {
+        let purpose = Purpose::Origin(id);
+        if let Some(seq) = self.state.pending.downloads.get(&id).and_then(|download| download.row().seq)
+            && !self.state.reads.values().any(|read| read.purpose == purpose)
+        {
+            let query = Query::Page { room: self.room.info.id(), after: Seq(seq.0.saturating_sub(1)), max: 1 };
+            let read = self.outbox.query_store(Reader::Files, query);
+            self.state.reads.insert(read, Read { purpose, changed: [].into() });
+        }
+    }
+
+    pub(super) fn finish_origin_read(&mut self, id: FileId, answer: &QueryResult) {
+        self.state.invalidate();
+        let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
+        download.search.has_read_origin = true;
+        let QueryResult::Log(rows) = answer else { return };
+        let row = rows.first().filter(|row| Some(row.seq) == download.row().seq);
+        let Some(Payload::Message(message)) = row.and_then(|row| Payload::decode(&row.payload)) else { return };
+        download.search.origin = Some(message.origin.unwrap_or_else(|| self.room.info.jid().clone()));
+        download.attempts = 0;
+        download.retry_at = None;
+
+        let Some(download) = self.state.pending.downloads.get(&id) else { return };
+        if self.suppliers().is_lost_at_origin(download) && !self.suppliers().has_other_routes() {
+            self.fail_download(id, TransferFailure::NoSupplier);
+        }
+    }
+}
