@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Now, UnixMs};
 use warren_xmpp::{ChildRef, El, ns};
 
-use crate::{clock, wire};
+use crate::{is_plausible_timestamp, wire};
 
 /// A peer's report of a larger gap is treated as one of unknown size.
 const MAX_REPORTED_MESSAGES: u64 = 100_000_000;
@@ -136,7 +136,7 @@ impl Gap {
     pub fn plausible(self, now: Now) -> Self {
         Self {
             messages: if self.messages <= MAX_REPORTED_MESSAGES { self.messages } else { 0 },
-            period: self.period.filter(|(_, last)| clock::is_plausible_timestamp(now, *last)),
+            period: self.period.filter(|(_, last)| is_plausible_timestamp(now, *last)),
             cause: self.cause,
         }
     }

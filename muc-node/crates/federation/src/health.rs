@@ -6,9 +6,8 @@ use jid::BareJid;
 use warren_model::{Direction, PeeringStatus, UnixMs};
 use warren_xmpp::Stanza;
 
-use crate::files::failure::TransferFailure;
-use crate::gap::{Gap, GapDirection, GapStatus};
-use crate::reason::{JoinRefusal, PeeringReason};
+use crate::files::TransferFailure;
+use crate::{Gap, GapDirection, GapStatus, JoinRefusal, PeeringReason};
 
 /// A snapshot of one peering.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,19 +1,19 @@
 //! The parts of federation that need no room.
 
 pub mod archive;
-pub mod clock;
+mod clock;
 pub mod files;
-pub mod gap;
-pub mod health;
+mod gap;
+mod health;
 pub mod ids;
 pub mod outage;
 pub mod peering;
-pub mod policy;
-pub mod reason;
+mod policy;
+mod reason;
 pub mod records;
 pub mod seen;
 pub mod sharing;
-pub mod site;
+mod site;
 pub mod sketch;
 pub mod status;
 pub mod versioned;
@@ -21,6 +21,19 @@ pub mod wire;
 
 use std::sync::Arc;
 use std::time::Duration;
+
+use gap::MAX_UNREACHED_ROOMS;
+
+pub use clock::{ClockSignal, DELAY_THRESHOLD, PeerClock, is_plausible_timestamp, origin_time};
+pub use gap::{Gap, GapCause, GapDirection, GapStatus, Missed};
+pub use health::{PeeringEvent, PeeringHealth, received_bytes};
+pub use policy::{Policy, peers_for_user};
+pub use reason::{JoinRefusal, Loss, PeeringReason};
+pub use records::{ReadId, Record, Writer};
+pub use seen::{Hashes, SeenMessages};
+pub use site::{Site, hosting_hub, is_gone, is_hub};
+pub use sketch::{OccupantDiff, OccupantSketch, Sketch};
+pub use versioned::{Published, Report, Retry, Version};
 
 /// A nick, as prepared by resourceprep (XEP-0045 17.1).
 pub type Nick = Arc<str>;

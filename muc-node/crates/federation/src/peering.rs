@@ -36,10 +36,8 @@ use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
 use pause::Pause;
 use unnumbered::Guesses;
 
-use crate::clock::PeerClock;
-use crate::has_elapsed;
-use crate::reason::Loss;
 use crate::wire::Extensions;
+use crate::{Loss, PeerClock, has_elapsed};
 
 pub use event::{Action, Event, PeeringContext};
 pub use gap_ledger::Gaps;

@@ -6,10 +6,8 @@ use warren_model::conversation::is_conversation;
 use warren_model::sharing::{NotShared, Shareability};
 use warren_model::{FlavourHint, PeerConfig, PeerTimers, RoomConfig, Uplink};
 
-use crate::reason::JoinRefusal;
-use crate::sharing::delegation::SiteTerms;
-use crate::sharing::shares::Shares;
-use crate::site::{Site, hosting_hub};
+use crate::sharing::{Shares, SiteTerms};
+use crate::{JoinRefusal, Site, hosting_hub};
 
 /// The federation rules that follow from the configuration of a room and its site.
 #[derive(Clone, Copy)]

@@ -3,10 +3,8 @@
 //! peer does not support them.
 
 mod announcement;
-mod ban;
 mod control;
 pub mod conversation;
-mod early;
 mod erasure;
 mod extensions;
 mod mention;
@@ -24,16 +22,12 @@ use warren_xmpp::{ChildRef, Content, El, PresenceType, Stanza, ns};
 use conversation::{Delivery, Offer};
 use mention::parse_mention;
 
-use crate::gap::Gap;
-use crate::sharing::signal::version_of;
-use crate::sketch::{OccupantDiff, OccupantSketch, Sketch};
-use crate::status::signal::Proof;
-use crate::versioned::Version;
+use crate::sharing::version_of;
+use crate::status::Proof;
+use crate::{Gap, OccupantDiff, OccupantSketch, Sketch, Version};
 
 pub use announcement::{Announcement, Known, Topic};
-pub use ban::BanSignal;
-pub use control::{Control, Resumed, StandbySignal};
-pub use early::{EarlyReceipt, EarlySignal};
+pub use control::{BanSignal, Control, EarlyReceipt, EarlySignal, Resumed, StandbySignal};
 pub use erasure::{EraseSignal, SiteState, SiteStates};
 pub use extensions::{EarlyOffer, Extensions, SummaryOffer};
 pub use mention::{MAX_MENTIONS, Mention, range_of};
@@ -61,7 +55,7 @@ pub struct Fmuc {
     /// For each originating room, the stanza-id of the newest message that the sender has from it.
     pub seen: BTreeMap<BareJid, Box<str>>,
     /// In the join of a ship that moves between its hub and the standby: the same for further rooms, as hashes.
-    pub newest: Option<Vec<crate::seen::Hashes>>,
+    pub newest: Option<Vec<crate::Hashes>>,
     /// In a join: the sender has the messages from upstream that are older than this.
     pub behind: Option<Duration>,
     /// In a first join: for how long the sender has been trying to join.

@@ -40,7 +40,7 @@ pub(crate) fn on_page(room: &mut Room, read: ReadId, answer: QueryResult) {
     room.delivery.restore_departures(&mut page);
     match catchup.target.clone() {
         Target::Path(remote) => replay_page(room, &remote, catchup, page),
-        Target::Peer(peer) => room.federation().resync_page(&peer, catchup, page, deleted),
+        Target::Peer(peer) => room.federation().sequence().resync_page(&peer, catchup, page, deleted),
     }
 }
 

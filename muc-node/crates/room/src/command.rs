@@ -12,7 +12,7 @@ use warren_model::{Affiliation, Ban, Role};
 use crate::erasure::Report;
 
 pub use crate::feature::erase::EraseStep;
-pub use warren_federation::status::report::{Report as DeliveryReport, State as DeliveryState};
+pub use warren_federation::status::{Report as DeliveryReport, State as DeliveryState};
 
 /// An administrator's command to one room.
 #[derive(Clone, Debug, Serialize, Deserialize)]

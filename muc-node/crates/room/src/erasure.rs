@@ -17,8 +17,8 @@ use crate::payload::{Message, Payload};
 use crate::store_tools::Author;
 
 pub use crate::feature::erased_users::ErasedUsers;
-pub use crate::federation::erasures::{request_rows, stored_site_states};
-pub use crate::federation::listings::listing_removal;
+pub use crate::federation::presence::listing_removal;
+pub use crate::federation::removal::{request_rows, stored_site_states};
 pub use warren_federation::wire::{SiteState, SiteStates};
 
 /// The erasure of a user from one room.

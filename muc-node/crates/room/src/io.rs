@@ -5,15 +5,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::health::PeeringEvent;
+use warren_federation::PeeringEvent;
 use warren_model::notification::PushRequest;
 use warren_model::recovery::RoomProgress;
 use warren_model::{Generation, Query, QueryResult, RoomConfig, Row, Seq, UnixMs};
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::{LinkActivity, Output, PathState};
 
-pub use warren_federation::records::ReadId;
-pub use warren_federation::site::Site;
+pub use warren_federation::{ReadId, Site};
 
 /// An event that a room handles.
 #[derive(Clone, Debug)]

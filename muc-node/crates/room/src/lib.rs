@@ -45,25 +45,25 @@ pub use feature::{
     MAX_PRESENCE_BYTES, Moderation, conference_info, conversation, disco_node, is_transient_message, moderation_notice,
     non_occupant_error,
 };
-pub use federation::holding::{
+pub use federation::presence::rejection;
+pub use federation::recovery::{
     awaits_recovered_room, holding, is_on_former_hub, lost_source, recreated_config, request_for_offer,
     revives_destroyed_room,
 };
-pub use federation::on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info};
-pub use federation::rejection;
-pub use federation::sharing::all_sites::is_move_request;
-pub use federation::sharing::response_from_tombstone;
+pub use federation::sharing::{
+    EMPTY_ROOM_TTL, is_move_request, on_demand_address, on_demand_disco_info, response_from_tombstone,
+};
 pub use io::{Deletion, Effect, Input, ReadId, Site};
 pub use load::{NewRoom, stored_config};
 pub use name::display_name;
 pub use notice::notice_type;
 pub use room::Room;
 pub use state::{FaultInjection, HISTORY_WINDOW};
-pub use warren_federation::files::failure::TransferFailure;
-pub use warren_federation::gap::{Gap, GapCause, GapDirection, GapStatus};
-pub use warren_federation::health::{PeeringEvent, PeeringHealth, received_bytes};
-pub use warren_federation::reason::{JoinRefusal, Loss, PeeringReason};
+pub use warren_federation::files::TransferFailure;
+pub use warren_federation::sharing::CopyKind;
 pub use warren_federation::sharing::copy::{self, on_demand_upstream};
-pub use warren_federation::sharing::shares::CopyKind;
-pub use warren_federation::versioned::{self, Retry};
 pub use warren_federation::wire::is_peer_join;
+pub use warren_federation::{
+    Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, Retry,
+    received_bytes, versioned,
+};

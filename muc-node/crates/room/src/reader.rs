@@ -34,21 +34,21 @@ pub(crate) fn on_result(room: &mut Room, read: ReadId, mut result: QueryResult) 
         Reader::Archive => archive::on_read(room, read, &mut result),
         Reader::Attachments => attachment::on_read(room, read, &result),
         Reader::CatchUp if matches!(result, QueryResult::PeerPage { .. }) => {
-            room.federation().on_peer_page(read, result);
+            room.federation().sequence().on_peer_page(read, result);
         }
         Reader::CatchUp => catchup::on_page(room, read, result),
-        Reader::Conversation => room.federation().on_resend_read(read, &mut result),
+        Reader::Conversation => room.federation().conversation().on_resend_read(read, &mut result),
         Reader::DeliveryStatus => room.federation().status().on_read(read, &mut result),
-        Reader::EarlyCopies => room.federation().sender().on_candidate_read(read, &mut result),
-        Reader::Erasure => room.federation().on_erasure_page(read, &mut result),
+        Reader::EarlyCopies => room.federation().sender().sequence().on_candidate_read(read, &mut result),
+        Reader::Erasure => room.federation().removal().on_erasure_page(read, &mut result),
         Reader::FastReconnect => fast_reconnect::on_read(room, read, &mut result),
         Reader::Files => room.federation().files().on_read(read, &mut result),
-        Reader::HeldMessages => room.federation().on_held_page(read, &mut result),
+        Reader::HeldMessages => room.federation().sequence().on_held_page(read, &mut result),
         Reader::Push => push::on_read(room, read, &result),
-        Reader::Recovery => room.federation().on_recovery_read(read, result),
+        Reader::Recovery => room.federation().recovery().on_recovery_read(read, result),
         Reader::Repeats => repeats::on_read(room, read, &result),
-        Reader::Replica => room.federation().on_replica_read(read, &mut result),
+        Reader::Replica => room.federation().sequence().on_replica_read(read, &mut result),
         Reader::Retractions => retract::on_read(room, read, &mut result),
-        Reader::Turns => room.federation().on_turn_read(read, &mut result),
+        Reader::Turns => room.federation().sequence().on_turn_read(read, &mut result),
     }
 }

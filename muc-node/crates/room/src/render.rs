@@ -14,7 +14,7 @@ use crate::payload::{Cause, HistoryLimits, Leave, Message, NickChange, Payload};
 use crate::state::{DecodedRow, Occupant, Occupants, RoomInfo, RoomView};
 use crate::{attachment, mention, notice};
 
-pub(crate) use warren_federation::clock::DELAY_THRESHOLD;
+pub(crate) use warren_federation::DELAY_THRESHOLD;
 
 /// The size at which [`StanzaChunks`] starts a new chunk.
 const CHUNK_BYTES: usize = 16 << 10;

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use smallvec::SmallVec;
-use warren_federation::health::PeeringHealth;
-use warren_federation::sharing::shares::Shares;
+use warren_federation::PeeringHealth;
+use warren_federation::sharing::Shares;
 use warren_model::archive_order::ArchiveOrder;
 use warren_model::{
     Affiliation, Direction, Epoch, Generation, LogKind, Now, PeeringStatus, Role, RoomConfig, RoomId, RoomRows, Seq,
@@ -86,7 +86,7 @@ impl Room {
         let mut room = Self::create(new_room, epoch, site, now, effects);
         room.federation.start_upstream_timeout(&room.info, now);
         room.outbox.begin(now, effects);
-        room.federation().start_copy(&join);
+        room.federation().sharing().start_copy(&join);
         room.outbox.finish(effects);
         room.handle(Input::Stanza(join), now, effects);
         room
@@ -124,16 +124,16 @@ impl Room {
             room.outbox.push(Effect::Out(Output::Undelivered { remote, from }));
         }
         room.federation().resume();
-        room.federation().maintain_sharing();
+        room.federation().sharing().maintain_sharing();
         retract::resume(&mut room, &messages);
         feature::push::resume(&mut room, &rows.records);
         if !room.log.order().runs().is_empty() && retract::may_have_older_messages(&room.info, &messages) {
-            room.federation().reload_join_history();
+            room.federation().recovery().reload_join_history();
         }
         room.federation().continue_background_work();
-        room.federation().sender().review_reconnections(first_effect);
-        room.federation().sender().update_health(first_effect);
-        room.federation().announce_outages();
+        room.federation().sender().joins().review_reconnections(first_effect);
+        room.federation().sender().health().update_health(first_effect);
+        room.federation().health().announce_outages();
         room.outbox.finish(effects);
         room
     }
@@ -167,7 +167,7 @@ impl Room {
                     return self.outbox.finish(effects);
                 }
                 self.handle_stanza(&stanza);
-                self.federation().end_if_upstream_unavailable();
+                self.federation().sharing().end_if_upstream_unavailable();
                 create::destroy_if_abandoned(self);
             }
             Input::Config { uid, generation, config } => config::apply_declaration(self, uid, generation, &config),
@@ -184,20 +184,20 @@ impl Room {
                 blocking::conceal_members(self);
                 let removed_occupants = self.occupants.session_count() < sessions_before;
                 self.federation().on_site_change(&old);
-                self.federation().end_if_upstream_unavailable();
+                self.federation().sharing().end_if_upstream_unavailable();
                 if removed_occupants && !self.lifecycle.is_closed() {
                     create::destroy_if_abandoned(self);
                 }
             }
             Input::Path { remote, state } => {
                 self.delivery.set_path_state(&remote, state, now.mono);
-                self.federation().on_path_change(&remote, state);
-                self.federation().end_if_upstream_unavailable();
+                self.federation().joins().on_path_change(&remote, state);
+                self.federation().sharing().end_if_upstream_unavailable();
             }
-            Input::LinkActivity(links) => self.federation().on_link_activity(links),
-            Input::LinkUnsent { remote, last_write } => self.federation().on_link_unsent(&remote, last_write),
-            Input::LinkInterrupted { remote } => self.federation().on_link_interrupted(&remote),
-            Input::PeeringChecked { peer, is_match } => self.federation().on_peering_checked(&peer, is_match),
+            Input::LinkActivity(links) => self.federation().joins().on_link_activity(links),
+            Input::LinkUnsent { remote, last_write } => self.federation().joins().on_link_unsent(&remote, last_write),
+            Input::LinkInterrupted { remote } => self.federation().joins().on_link_interrupted(&remote),
+            Input::PeeringChecked { peer, is_match } => self.federation().joins().on_peering_checked(&peer, is_match),
             Input::Fence => drop(self.append(Entry::new(LogKind::Waiting, Payload::Waiting(None)))),
             Input::Replay { remote, after } => {
                 self.delivery.start_catchup(Target::Path(remote), after, &self.info, &self.log, &mut self.outbox);
@@ -216,7 +216,7 @@ impl Room {
                 feature::push::send_due(self);
                 self.federation().tick();
                 create::unlock_if_due(self);
-                self.federation().end_if_upstream_unavailable();
+                self.federation().sharing().end_if_upstream_unavailable();
                 if self.lifecycle.may_be_abandoned() || self.info.is_on_demand() {
                     create::destroy_if_abandoned(self);
                 }
@@ -255,11 +255,11 @@ impl Room {
             groups::reconcile_noted(self);
             change_notices::flush(self);
             feature::members::flush(self);
-            self.federation().sender().review_reconnections(first_effect);
-            self.federation().sender().update_health(first_effect);
-            self.federation().announce_outages();
-            self.federation().send_due_disclosures();
-            self.federation().sender().record_oldest_pending();
+            self.federation().sender().joins().review_reconnections(first_effect);
+            self.federation().sender().health().update_health(first_effect);
+            self.federation().health().announce_outages();
+            self.federation().sharing().send_due_disclosures();
+            self.federation().sender().sequence().record_oldest_pending();
         }
         self.outbox.count_sent_since(first_effect, &self.occupants);
         self.outbox.finish(effects);
@@ -493,17 +493,8 @@ impl Room {
     /// Passes a stanza from a federated room to the federation code. Offers any other stanza to each feature in turn.
     pub(crate) fn handle_stanza(&mut self, stanza: &Stanza) {
         let Some(from) = stanza.head.from.clone() else { return };
-        if self.federation().intercept_for_recovery(stanza, &from) {
+        if self.federation().intercept(stanza, &from) {
             return;
-        }
-        if self.federation().intercept_for_conversation(stanza, &from) {
-            return;
-        }
-        if self.federation().handle_sharing_error(stanza, &from) {
-            return;
-        }
-        if self.topology().is_federation_stanza(stanza, &from) {
-            return self.federation().handle_stanza(stanza, &from);
         }
         let incoming = Incoming::new(stanza, from, &self.occupants);
         if create::is_locked_to(&self.info, &self.affiliations, &incoming) {

@@ -15,7 +15,7 @@ use crate::payload::{Message, Payload};
 pub use crate::confusables::{is_visible as is_visible_nick, skeletons as nick_skeletons};
 pub use crate::feature::archive::open_archive_queries;
 pub use crate::feature::settings::set as set_field;
-pub use crate::federation::digest;
+pub use crate::federation::sequence::digest;
 pub use warren_federation::sharing::stored_copy;
 
 /// Removes the elements that only a room may add to a message.

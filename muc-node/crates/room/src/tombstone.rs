@@ -26,7 +26,7 @@ pub(crate) fn new(room: &BareJid, owner: Option<&BareJid>, alternate: Option<&Ba
 pub fn refuse_join(tombstone: &Tombstone, stanza: &Stanza, site: &Site, now: UnixMs) -> Option<Bytes> {
     let Tombstone { jid, destroyed_at, alternate, .. } = tombstone;
     let user = stanza.head.from.as_ref()?.to_bare();
-    if crate::federation::sharing::all_sites::is_move_request(stanza) && tombstone.is_active(site.expiry_time(now)) {
+    if crate::federation::sharing::is_move_request(stanza) && tombstone.is_active(site.expiry_time(now)) {
         let text = Some("a room with this address was recently destroyed there; create a room with another name");
         return error_reply(&stanza.head, Some(jid.as_str()), ErrorType::Cancel, Condition::NotAcceptable, text);
     }

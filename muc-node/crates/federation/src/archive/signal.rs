@@ -18,8 +18,7 @@ use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::index::{Key, Range, State, hash};
 use crate::ids::may_be_issued_by;
-use crate::versioned::Version;
-use crate::wire;
+use crate::{Version, wire};
 
 pub const MAX_ID_BYTES: usize = 256;
 

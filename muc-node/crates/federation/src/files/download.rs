@@ -12,8 +12,7 @@ use super::failure::TransferFailure;
 use super::signal::Demand;
 use super::suppliers::Search;
 use super::window::Wanted;
-use crate::records::{ReadId, Writer};
-use crate::site::Site;
+use crate::{ReadId, Site, Writer};
 
 const MAX_RETRY_DELAY: Duration = Duration::from_hours(1);
 

@@ -13,8 +13,8 @@ use warren_model::{Direction, PeeringState};
 use super::download::{Download, Limits, Step};
 use super::failure::TransferFailure;
 use super::signal::Absence;
+use crate::Policy;
 use crate::peering::Peering;
-use crate::policy::Policy;
 
 /// A replica or a standby hub may learn of a file later than this room, so one round without a trace is not final.
 const MAX_UNKNOWN_ROUNDS: u32 = 5;

@@ -10,8 +10,7 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::{Now, PeerTimers, Seq, UnixMs};
 
-use crate::clock::DELAY_THRESHOLD;
-use crate::records::Record;
+use crate::{DELAY_THRESHOLD, Record};
 
 /// The lower bound of [`Timing::announce_after`]. It exceeds the time in which a node fails over.
 const MIN_ANNOUNCE_AFTER: Duration = Duration::from_secs(5);

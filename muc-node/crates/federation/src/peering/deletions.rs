@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use warren_model::backlog::DeletedBacklog;
 use warren_model::{LogKind, LogRow, PeeringRow, Seq, UnixMs};
 
-use crate::gap::Gap;
+use crate::Gap;
 
 const MAX_CHECKPOINTS: usize = 8;
 /// The limit on the remembered ranges of positions. It is well above the number of stanzas that can be in transit.

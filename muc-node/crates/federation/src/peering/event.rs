@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use warren_model::{Now, PeerTimers, Seq};
 
-use crate::reason::Loss;
+use crate::Loss;
 
 /// An input to the peering state machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

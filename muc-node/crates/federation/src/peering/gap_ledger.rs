@@ -11,8 +11,7 @@ use warren_model::{Direction, LogRow, Seq, UnixMs};
 
 use super::Peering;
 use super::deletions::Deletions;
-use crate::gap::{Gap, GapCause, GapDirection, GapStatus, MAX_UNREACHED_ROOMS, Missed};
-use crate::records::{Record, Writer};
+use crate::{Gap, GapCause, GapDirection, GapStatus, MAX_UNREACHED_ROOMS, Missed, Record, Writer};
 
 /// The shortest interval between the notices for one peering and direction.
 const NOTICE_INTERVAL: Duration = Duration::from_mins(1);

@@ -11,9 +11,7 @@ use warren_model::{Direction, Now, PeerTimers, PeeringRow, PeeringState, Peering
 use super::Peering;
 use super::duplex::Backlog;
 use super::unvouched::{Roster, Unvouched};
-use crate::health::{PeeringEvent, PeeringHealth};
-use crate::policy::Policy;
-use crate::reason::{Loss, PeeringReason};
+use crate::{Loss, PeeringEvent, PeeringHealth, PeeringReason, Policy};
 
 /// The peer counts as unreachable after this many consecutive joins without a response.
 const MAX_UNANSWERED_JOINS: u32 = 2;

@@ -8,7 +8,7 @@ use warren_xmpp::broadcast::LinkActivity;
 
 use super::Peering;
 use super::event::{Action, PeeringContext};
-use crate::reason::Loss;
+use crate::Loss;
 
 /// Traffic on the link postpones a timeout by at most this many times `ackTimeout`, unless it blocks this room's
 /// stanzas. The limit ensures that a silent peer room is noticed while other rooms keep the link busy.

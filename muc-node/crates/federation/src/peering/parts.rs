@@ -10,8 +10,7 @@ use warren_xmpp::Stanza;
 
 use super::duplex::Backlog;
 use super::event::PeeringContext;
-use crate::Nick;
-use crate::sketch::{OccupantDiff, OccupantSketch};
+use crate::{Nick, OccupantDiff, OccupantSketch};
 
 /// Tracks how long a peering has been down, and when to try to restore it.
 #[derive(Clone, Debug, Default)]

@@ -14,8 +14,7 @@ use warren_model::PeeringState;
 
 use super::Peering;
 use super::event::PeeringContext;
-use crate::has_elapsed;
-use crate::reason::Loss;
+use crate::{Loss, has_elapsed};
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Pause {

@@ -8,9 +8,8 @@ use warren_model::{Direction, Flavour, LogRow, Now, PeeringState, RoomInstance, 
 
 use super::Peering;
 use super::duplex::Backlog;
-use crate::Nick;
-use crate::sketch::{OccupantDiff, OccupantSketch};
 use crate::wire::Fmuc;
+use crate::{Nick, OccupantDiff, OccupantSketch};
 
 /// The session id that is stored for a peer without Warren's extensions, which sends none. A Warren peer sends its own
 /// `session` id, which changes if its room is recreated.

@@ -7,7 +7,7 @@ use warren_xmpp::{PresenceType, Stanza, ns};
 
 use super::shares::CopyKind;
 use super::signal::Signal;
-use crate::site::Site;
+use crate::Site;
 use crate::wire::{Control, Fmuc};
 
 /// The kind of copy that an address can hold.

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use warren_model::{RemoteKick, RemoteModeration, RemotePolicy, ServiceBans, UnixMs};
 use warren_xmpp::{ChildRef, El};
 
-use super::terms::address;
-use crate::versioned::Version;
+use super::terms::read_address;
+use crate::Version;
 
 /// The maximum number of sites in one delegation.
 const MAX_SITES: usize = 4096;
@@ -76,9 +76,9 @@ impl Delegation {
                 let requires = item.attr("requires")?.parse().ok()?;
                 let since = UnixMs(item.attr("since")?.parse().ok()?);
                 self.sites
-                    .insert(address(item, "jid")?.domain().as_str().into(), SiteTerms { requires, since, remote });
+                    .insert(read_address(item, "jid")?.domain().as_str().into(), SiteTerms { requires, since, remote });
             }
-            "service-ban" => self.bans.extend([address(item, "jid")?]),
+            "service-ban" => self.bans.extend([read_address(item, "jid")?]),
             _ => {
                 self.trusts_sites = item.attr("trust").is_some();
                 self.admits_users = item.attr("users").is_some();

@@ -11,9 +11,7 @@ use super::copy;
 use super::delegation::Delegation;
 use super::signal::{Header, element, id_of, version_of};
 use super::snapshot::Notes;
-use crate::records::Record;
-use crate::site::Site;
-use crate::versioned::Version;
+use crate::{Record, Site, Version};
 
 /// The maximum number of bans that wait for a copy's source.
 const MAX_QUEUED_BANS: usize = 256;

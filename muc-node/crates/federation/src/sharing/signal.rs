@@ -5,8 +5,8 @@ use jid::BareJid;
 use warren_model::Affiliation;
 use warren_xmpp::{ChildRef, Content, El, PresenceType, StanzaWriter, ns};
 
-use super::terms::{MAX_PART_BYTES, address};
-use crate::versioned::Version;
+use super::terms::{MAX_PART_BYTES, read_address};
+use crate::Version;
 
 /// The maximum length of an invitation's reason, and of another site's explanation for a refusal.
 pub const MAX_REASON_CHARS: usize = 300;
@@ -61,10 +61,11 @@ impl Signal {
             "describe" => Self::Describe(Header::read(child).into()),
             "state" => Self::State(Part::read(child)?.into()),
             "unknown" => Self::Unknown,
-            "undelivered" => {
-                Self::Undelivered { invitee: address(child, "jid")?, reason: truncate(&child.text(), MAX_REASON_CHARS) }
-            }
-            "noted" => Self::Noted(address(child, "jid")?),
+            "undelivered" => Self::Undelivered {
+                invitee: read_address(child, "jid")?,
+                reason: truncate(&child.text(), MAX_REASON_CHARS),
+            },
+            "noted" => Self::Noted(read_address(child, "jid")?),
             _ => return None,
         })
     }
@@ -207,7 +208,7 @@ pub struct Objection {
 
 impl Objection {
     fn read(element: &ChildRef<'_>) -> Self {
-        let entry = |item: ChildRef<'_>| Some((address(&item, "jid")?, Affiliation::parse(item.name)?));
+        let entry = |item: ChildRef<'_>| Some((read_address(&item, "jid")?, Affiliation::parse(item.name)?));
         Self {
             entries: element.children().iter().filter_map(entry).collect(),
             is_partial: element.attr("more").is_some(),

@@ -10,7 +10,7 @@ use warren_xmpp::{ChildRef, Content, El, ns};
 
 use super::signal::{Header, element, id_of, version_of};
 use super::terms::{self, Assembly};
-use crate::versioned::Version;
+use crate::Version;
 
 /// An affiliation as the original room has it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,7 +75,7 @@ impl Notes {
                 let value = item.attr("as").and_then(|name| Affiliation::parse(&name)).unwrap_or(applied);
                 let entry = Entry { value, is_declared: item.attr("declared").is_some() };
                 if item.name == "local" || entry != Entry::plain(applied) {
-                    self.entries.extend(terms::address(item, "jid").map(|user| (user, entry)));
+                    self.entries.extend(terms::read_address(item, "jid").map(|user| (user, entry)));
                 }
             }
             _ => {}

@@ -4,11 +4,12 @@ use jid::BareJid;
 use warren_model::RecordRow;
 
 use super::shares::Shares;
-use crate::records::{self, Record};
+use crate::Record;
+use crate::records::key;
 
 /// The key of the record that [`is_copy`] needs.
 pub fn record_key(room: &BareJid) -> Box<str> {
-    records::key(Shares::KIND, room)
+    key(Shares::KIND, room)
 }
 
 /// Whether the room with this record is a copy, or was one until a withdrawal.

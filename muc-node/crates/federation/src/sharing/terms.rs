@@ -50,14 +50,14 @@ impl Invitation {
     fn read(element: &ChildRef<'_>) -> Option<Self> {
         Some(Self {
             serial: element.attr("n")?.parse().ok()?,
-            from: address(element, "from")?,
-            to: address(element, "to")?,
+            from: read_address(element, "from")?,
+            to: read_address(element, "to")?,
             reason: truncate(&element.text(), MAX_REASON_CHARS),
         })
     }
 }
 
-pub fn address(element: &ChildRef<'_>, name: &str) -> Option<BareJid> {
+pub fn read_address(element: &ChildRef<'_>, name: &str) -> Option<BareJid> {
     BareJid::new(&element.attr(name)?).ok()
 }
 
@@ -175,9 +175,9 @@ impl Assembly {
         for item in items.iter() {
             assembly.notes.read(&item);
             match item.name {
-                "local" => assembly.bytes += entry_bytes(&address(&item, "jid").ok_or(MALFORMED)?, None, None),
+                "local" => assembly.bytes += entry_bytes(&read_address(&item, "jid").ok_or(MALFORMED)?, None, None),
                 "member" | "outcast" => {
-                    let user = address(&item, "jid").ok_or(MALFORMED)?;
+                    let user = read_address(&item, "jid").ok_or(MALFORMED)?;
                     assembly.bytes += entry_bytes(&user, None, None);
                     assembly.entries.insert(user, Affiliation::parse(item.name).ok_or(MALFORMED)?);
                 }

@@ -8,7 +8,7 @@ use warren_model::Seq;
 
 use super::report::State;
 use super::signal::{States, list_version};
-use crate::records::Record;
+use crate::Record;
 
 const MAX_ANSWERS: usize = 256;
 

@@ -9,7 +9,7 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::{RoomInstance, Seq};
 
-use crate::records::{Record, Writer};
+use crate::{Record, Writer};
 
 /// The peer is asked about messages in older ranges.
 const MAX_RANGES: usize = 32;

@@ -5,8 +5,8 @@ use warren_model::UnixMs;
 use warren_xmpp::{ChildRef, El, ns};
 
 use super::{MAX_PATH_ROOMS, parse_rooms};
-use crate::outage::reports::MAX_REPORTED_ROOMS;
-use crate::versioned::Version;
+use crate::Version;
+use crate::outage::MAX_REPORTED_ROOMS;
 
 /// The kind of an [`Announcement`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -2,22 +2,19 @@
 
 use std::time::Duration;
 
-use jid::Jid;
+use jid::{BareJid, Jid};
 use warren_model::RoomInstance;
 use warren_xmpp::broadcast::Precedence;
-use warren_xmpp::{ChildRef, ns};
+use warren_xmpp::{ChildRef, El, ns};
 
 use super::announcement::{Announcement, Known};
-use super::early::EarlyReceipt;
 use super::erasure::EraseSignal;
 use super::read_session;
 use super::unheard::Unheard;
-use crate::clock::ClockSignal;
-use crate::files::signal::Signal as FileSignal;
-use crate::gap::Missed;
-use crate::sharing::signal::Signal as SharingSignal;
-use crate::status::signal::Signal as StatusSignal;
-use crate::versioned::Version;
+use crate::files::Signal as FileSignal;
+use crate::sharing::Signal as SharingSignal;
+use crate::status::Signal as StatusSignal;
+use crate::{ClockSignal, Missed, Version};
 
 /// The child of `<fmuc/>` that states the purpose of a control stanza.
 #[derive(Clone, Debug, PartialEq)]
@@ -147,4 +144,90 @@ impl StandbySignal {
 
 pub(crate) fn parse_waiting(element: &ChildRef<'_>) -> Precedence {
     if element.attr("urgent").is_some_and(|value| value == "true") { Precedence::Urgent } else { Precedence::Normal }
+}
+
+/// The `type` of a `<ban/>` element.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BanSignal {
+    /// The stanza bans a user, and its sender will report the end of the ban.
+    Tracked,
+    /// The sender asks whether this user is still banned. Only a ban that has ended gets a response.
+    Query(BareJid),
+    /// The ban of this user or domain has ended.
+    Lifted(BareJid),
+}
+
+impl BanSignal {
+    pub(super) fn parse(type_: Option<&str>, jid: Option<BareJid>) -> Option<Self> {
+        match type_? {
+            "tracked" => Some(Self::Tracked),
+            "query" => jid.map(Self::Query),
+            "lifted" => jid.map(Self::Lifted),
+            _ => None,
+        }
+    }
+
+    pub fn to_element(&self) -> El {
+        let (type_, jid) = match self {
+            Self::Tracked => ("tracked", None),
+            Self::Query(jid) => ("query", Some(jid.as_str())),
+            Self::Lifted(jid) => ("lifted", Some(jid.as_str())),
+        };
+        El::ns("ban", ns::WARREN_FMUC).attr("type", type_).attr_opt("jid", jid)
+    }
+}
+
+/// The response to an early copy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct EarlyReceipt {
+    /// The stanza id of the message.
+    pub id: Box<str>,
+    pub is_stored: bool,
+}
+
+impl EarlyReceipt {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        let is_stored = match &*element.attr("type")? {
+            "stored" => true,
+            "refused" => false,
+            _ => return None,
+        };
+        Some(Self { id: element.attr("id")?.into(), is_stored })
+    }
+
+    pub fn to_element(&self) -> El {
+        let outcome = if self.is_stored { "stored" } else { "refused" };
+        El::ns("early", ns::WARREN_FMUC).attr("type", outcome).attr("id", &self.id)
+    }
+}
+
+/// The `<early/>` element in a message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum EarlySignal {
+    /// An early copy. Only a replica gets it in the sequence, at its position in the primary's log.
+    Copy,
+    /// Replaces a message in the sequence, because the receiver has stored its early copy.
+    Turn,
+    /// Replaces a retracted message in the sequence, because it was queued or the receiver may have its early copy.
+    Withdrawn,
+}
+
+impl EarlySignal {
+    pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
+        match element.attr("type").as_deref() {
+            None => Some(Self::Copy),
+            Some("turn") => Some(Self::Turn),
+            Some("withdrawn") => Some(Self::Withdrawn),
+            Some(_) => None,
+        }
+    }
+
+    pub fn to_element(&self) -> El {
+        let early = El::ns("early", ns::WARREN_FMUC);
+        match self {
+            Self::Copy => early,
+            Self::Turn => early.attr("type", "turn"),
+            Self::Withdrawn => early.attr("type", "withdrawn"),
+        }
+    }
 }

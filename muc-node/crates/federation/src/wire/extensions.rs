@@ -3,7 +3,7 @@
 use warren_model::UnixMs;
 use warren_xmpp::{ChildRef, El};
 
-use crate::versioned::Version;
+use crate::Version;
 
 /// One side's offer.
 #[expect(clippy::struct_excessive_bools, reason = "each is one attribute")]

@@ -165,7 +165,7 @@ fn apply_admin_items(room: &mut Room, incoming: &Incoming<'_>) -> Result<(), Ref
             Change::Affiliation { user, value, reason, nick } => {
                 affiliation::set_by_admin(room, &user, value, reason.as_deref(), actor.nick.as_ref());
                 if actor.is_remote && value == Affiliation::Outcast {
-                    room.federation().queue_ban(&user, &actor.user);
+                    room.federation().sharing().queue_ban(&user, &actor.user);
                 }
                 if let Some(nick) = nick {
                     register::assign_reserved_nick(&room.info, &mut room.affiliations, &mut room.outbox, &user, &nick);

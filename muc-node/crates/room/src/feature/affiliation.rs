@@ -7,7 +7,7 @@ use warren_xmpp::{Condition, ErrorType};
 
 use super::admin::{Actor, FORBIDDEN, NOT_ALLOWED};
 use super::{affiliation_versions, groups, leave, register, role};
-use crate::federation::sharing::all_sites;
+use crate::federation::sharing::IS_MOVING;
 use crate::io::Effect;
 use crate::payload::{Cause, Leave};
 use crate::room::Room;
@@ -35,7 +35,7 @@ pub(super) fn may_set_affiliation(
     if info.policy().destination().is_some()
         && (value != Affiliation::Outcast || affiliations.listed(user) >= Affiliation::Admin)
     {
-        return Err((ErrorType::Wait, Condition::RecipientUnavailable, all_sites::IS_MOVING));
+        return Err((ErrorType::Wait, Condition::RecipientUnavailable, IS_MOVING));
     }
     let is_queued_ban = actor.is_remote && value == Affiliation::Outcast;
     if info.shares().source().is_some()
@@ -121,11 +121,11 @@ pub(crate) fn set(
     room.outbox.push(Effect::AffiliationChanged);
     room.federation.sharing.invalidate();
     if !managed {
-        room.federation().note_affiliation_change(user);
+        room.federation().sharing().note_affiliation_change(user);
     }
     room.features.grants.note_change(user);
     if was_banned && value != Affiliation::Outcast {
-        room.federation().sender().on_ban_lifted(user, true);
+        room.federation().sender().removal().on_ban_lifted(user, true);
     }
     if value == Affiliation::Outcast && is_domain_entry(user) {
         register::release_nicks_of_domain(&mut room.affiliations, &mut room.outbox, user);
@@ -138,6 +138,7 @@ pub(crate) fn set(
     for nick in remote_nicks {
         let (cause, reason) = (Cause::Affiliation, reason.map(Into::into));
         room.federation()
+            .presence()
             .recheck_remote_occupant(&nick, &Leave { cause, reason, actor: actor.clone(), ..Leave::default() });
     }
     update_occupants(room, before, reason, actor.as_deref());
@@ -200,7 +201,7 @@ pub(super) fn set_by_admin(
         set(room, user, value, reason, actor, false);
     }
     if value != Affiliation::Outcast {
-        room.federation().sender().on_ban_lifted(user, false);
+        room.federation().sender().removal().on_ban_lifted(user, false);
     }
 }
 

@@ -287,7 +287,7 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
         Err((kind, condition, text)) => outbox.refuse(&request.head, kind, condition, text),
     }
     if let Some(reader) = reader.filter(|reader| may_read(room.view(), reader).is_ok()) {
-        room.federation().sender().disclose_after_archive(&reader);
+        room.federation().sender().sharing().disclose_after_archive(&reader);
     }
     start_queued_queries(room);
 }

@@ -145,7 +145,7 @@ fn unban(room: &mut Room, user: &BareJid) -> Result<Impact, Error> {
     let was_banned_remotely = room.topology().is_banned_remotely(user, room.outbox.now());
     let mut impact = Impact::on_room(!entries.is_empty() || was_banned_remotely, 0);
     if was_banned_remotely {
-        room.federation().sender().on_ban_lifted(user, false);
+        room.federation().sender().removal().on_ban_lifted(user, false);
         impact.notes.push("The ban came from another site, which repeats it unless it was lifted there.".to_owned());
     }
     if let Some(row) = room.affiliations.entry_for(user).filter(|row| row.value == Affiliation::Outcast) {

@@ -15,7 +15,7 @@ use crate::state::Entry;
 /// and the room continues without it.
 pub(crate) fn apply_declaration(room: &mut Room, uid: String, generation: Generation, config: &RoomConfig) {
     if let Some(config) = room.info.accept_declaration(uid, generation, config) {
-        room.federation().prepare_promotion(&config);
+        room.federation().sharing().prepare_promotion(&config);
         change(room, config);
     }
 }
@@ -64,7 +64,7 @@ pub(crate) fn change(room: &mut Room, config: RoomConfig) {
         }
     }
     if !is_new {
-        room.federation().note_settings_change(&old);
+        room.federation().sharing().note_settings_change(&old);
     }
     room.federation().on_config_change(&old);
 }

@@ -93,7 +93,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         && room.affiliations.is_empty()
         && let Some(members) = requested_members(incoming.stanza, room.info.site())
     {
-        room.federation().start_conversation(members);
+        room.federation().conversation().start_conversation(members);
     }
     if room.affiliation(&incoming.from.to_bare()) < Affiliation::Member {
         room.outbox.refuse(&incoming.stanza.head, ErrorType::Auth, Condition::Forbidden, NOT_A_MEMBER);
@@ -101,7 +101,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     // The account service does not check responses.
     if !incoming.stanza.head.type_.is_iq_response() && !incoming.stanza.head.type_.is_error() {
-        room.federation().claim_conversation();
+        room.federation().conversation().claim_conversation();
     }
     incoming.is(MessageType::Groupchat) && incoming.nick.is_none() && post_without_joining(room, incoming)
 }

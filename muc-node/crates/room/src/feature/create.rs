@@ -11,8 +11,7 @@ use warren_model::{Affiliation, History, Now, OwnersConfig, RoomConfig, RoomCrea
 use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
 use super::{Incoming, config, conversation, destroy, service_ban};
-use crate::federation::sharing::all_sites;
-use crate::federation::{holding, on_demand};
+use crate::federation::{recovery, sharing};
 use crate::io::{Deletion, Site};
 use crate::room::Room;
 use crate::state::{Affiliations, RoomInfo};
@@ -26,11 +25,11 @@ pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'
     if head.to.as_ref().is_some_and(is_conversation) {
         return conversation::creator(stanza, site).ok_or(conversation::NOT_A_MEMBER.into());
     }
-    if let Some(service) = holding::recreator(stanza, site) {
+    if let Some(service) = recovery::recreator(stanza, site) {
         return Ok(service);
     }
-    if all_sites::is_move_request(stanza) {
-        return all_sites::authorize_move(stanza, site).map_err(Cow::from);
+    if sharing::is_move_request(stanza) {
+        return sharing::authorize_move(stanza, site).map_err(Cow::from);
     }
     if let (Some(from), Some(to)) = (&head.from, &head.to) {
         match (copy::is_offer(stanza), copy::authorize(&to.to_bare(), &from.to_bare(), site)) {
@@ -50,7 +49,7 @@ pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'
     if copy::split_on_demand_name(&room, site).is_some() {
         let upstream = copy::on_demand_upstream(&room, site)
             .ok_or("this name refers to a room on another site, but no such room exists")?;
-        on_demand::check_upstream_access(from, &upstream, site)?;
+        sharing::check_upstream_access(from, &upstream, site)?;
     }
     may_create_rooms(from, site)?;
     Ok(from.to_bare())
@@ -93,7 +92,7 @@ pub fn user_created_config(room: &BareJid, user: BareJid, site: &Site, now: Now)
         ..RoomConfig::default()
     };
     match copy::on_demand_upstream(room, site) {
-        Some(upstream) => on_demand::on_demand_config(upstream, config),
+        Some(upstream) => sharing::on_demand_config(upstream, config),
         None => config,
     }
 }
@@ -139,7 +138,7 @@ pub(super) fn unlock(room: &mut Room) {
 /// Destroys the room if it has no local occupants left and is either non-persistent or still locked. An on-demand room,
 /// which mirrors a room of another site, is destroyed only after it has been empty for too long.
 pub(crate) fn destroy_if_abandoned(room: &mut Room) {
-    if room.federation().destroy_ended_copy() {
+    if room.federation().sharing().destroy_ended_copy() {
         return;
     }
     if room.features.pending_joins.clients().next().is_some() {
@@ -147,7 +146,7 @@ pub(crate) fn destroy_if_abandoned(room: &mut Room) {
         return;
     }
     if room.info.is_on_demand() {
-        return room.federation().destroy_if_expired();
+        return room.federation().sharing().destroy_if_expired();
     }
     let abandoned = room.lifecycle.take_abandoned() && room.info.creation().is_some_and(|creation| creation.temporary);
     if !room.lifecycle.is_closed() && (abandoned || room.info.is_locked()) && !room.occupants.any_local() {

@@ -4,8 +4,7 @@
 use std::sync::Arc;
 
 use jid::Jid;
-use warren_federation::status::report::Report;
-use warren_federation::status::signal::{is_valid_id, item_id};
+use warren_federation::status::{Report, is_valid_id, item_id};
 use warren_xmpp::adhoc::{Step, command_element, next_step};
 use warren_xmpp::form::{FieldExt, FieldType, Table, field, form, non_blank_value};
 use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, Head, IqType, MessageType, StanzaWriter, ns};

@@ -13,7 +13,7 @@ use xmpp_parsers::disco::{DiscoInfoResult, DiscoItemsResult, Identity};
 use super::settings::{ControlledBy, Kind, Setting, flag};
 use super::vcard::Vcard;
 use super::{ALL, Feature, Incoming, activity, conversation};
-use crate::federation::{FederationState, Topology, disclosure, shared};
+use crate::federation::{FederationState, Topology, sharing};
 use crate::payload::Payload;
 use crate::room::Room;
 use crate::state::{RoomLog, RoomView};
@@ -40,7 +40,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         controlled_by: ControlledBy::Declaration,
         get: |config| config.description.clone(),
         set: |config, value| {
-            disclosure::without_statement(value).clone_into(&mut config.description);
+            sharing::without_statement(value).clone_into(&mut config.description);
             Ok(())
         },
     },
@@ -166,7 +166,7 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
     };
     let archive = [ns::MAM, ns::MAM_EXTENDED, ns::FULLTEXT, ns::WARREN_UNREAD];
     let archive = archive.into_iter().filter(|_| !config.archive_disabled);
-    let shared = shared::shared_rooms_field(view.info, federation);
+    let shared = sharing::shared_rooms_field(view.info, federation);
     let features = own.chain(state).chain(anonymity).chain(archive).chain(shared.is_some().then_some(ns::FMUC));
     let text = |var: &str, value: &str| field(var, FieldType::TextSingle, [value]);
     let flag = |var: &str, value: bool| field(var, FieldType::Boolean, [flag(value)]);
@@ -174,7 +174,7 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
         if view.info.conceals_hidden_occupants() { view.occupants.visible_len() } else { view.occupants.len() };
     let unlisted = Topology::new(view.info, federation, view.occupants).unlisted_occupants();
     let mut fields = vec![
-        text("muc#roominfo_description", &disclosure::description(view, federation, requester)),
+        text("muc#roominfo_description", &sharing::description_with_sites(view, federation, requester)),
         text("muc#roominfo_occupants", &(listed + unlisted).to_string()),
         text("muc#maxhistoryfetch", &config.history.max_messages.to_string()),
         flag("muc#roominfo_changesubject", config.participants_may_set_subject),

@@ -90,14 +90,14 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
     let Some(scan) = step.scan else {
         remove_sessions(room, &mut erasure);
         let scan = Scan { room: room.info.id(), pass: Pass::CollectNicks, after: Seq(0), end: room.log.head() };
-        room.federation().begin_held_erasure(erasure.user(), scan.end);
+        room.federation().sequence().begin_held_erasure(erasure.user(), scan.end);
         return next(erasure, scan);
     };
     if scan.room != room.info.id() {
         return Ok(step.room_destroyed());
     }
     // The room may have been reloaded since the first step.
-    room.federation().begin_held_erasure(erasure.user(), scan.end);
+    room.federation().sequence().begin_held_erasure(erasure.user(), scan.end);
     let page = &step.page[..step.page.partition_point(|row| row.seq <= scan.end)];
     match scan.pass {
         Pass::CollectNicks => erasure.collect_nicks(page, room.info.config()),
@@ -109,7 +109,7 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
             next(erasure, Scan { pass: Pass::Redact, after: Seq(0), ..scan })
         }
         None => {
-            room.federation().end_held_erasure(erasure.user());
+            room.federation().sequence().end_held_erasure(erasure.user());
             let was_listed = room.affiliations.get(erasure.user()).is_some();
             erase_from_lists(room, &mut erasure);
             let was_removed = was_listed && room.affiliations.get(erasure.user()).is_none();
@@ -121,13 +121,13 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
 
 fn remove_sessions(room: &mut Room, erasure: &mut Erasure) {
     let user = erasure.user().clone();
-    room.federation().remove_listing(&user);
+    room.federation().presence().remove_listing(&user);
     // Do not kick if the address is a domain, because that would remove all users of the domain.
     if !affiliation::is_domain_entry(&user) && command::kick(room, &user, None) > 0 {
         erasure.note("was removed from the room");
     }
     room.features.invitations.forget(&user);
-    room.federation().forget_invitations(&user);
+    room.federation().sharing().forget_invitations(&user);
     if room.federation.forget_unconfirmed_messages(&user) {
         erasure.note("has messages that wait for the primary room: repeat the command in a minute");
     }
@@ -137,7 +137,7 @@ fn remove_sessions(room: &mut Room, erasure: &mut Erasure) {
 pub(crate) fn forget_remote_user(room: &mut Room, erasure: &mut Erasure) {
     let user = erasure.user().clone();
     room.features.invitations.forget(&user);
-    room.federation().forget_invitations(&user);
+    room.federation().sharing().forget_invitations(&user);
     redact_config(room, erasure);
     if room.info.site().direct_domain.is_some() {
         room.features.erased_users.add(room.info.keys().occupant_id(&user, true), &mut room.outbox);
@@ -170,7 +170,7 @@ pub(crate) fn redact_page(room: &mut Room, erasure: &mut Erasure, page: &[LogRow
         room.log.rewrite(row, &mut room.outbox);
     }
     retract::repeat_lookups(room);
-    room.federation().repeat_held_scan();
+    room.federation().sequence().repeat_held_scan();
     Ok(())
 }
 
@@ -195,7 +195,7 @@ fn redact_config(room: &mut Room, erasure: &mut Erasure) {
 fn erase_from_lists(room: &mut Room, erasure: &mut Erasure) {
     let user = erasure.user().clone();
     redact_config(room, erasure);
-    room.federation().remove_listing(&user);
+    room.federation().presence().remove_listing(&user);
     if erasure.review_affiliation(room.affiliations.iter()) {
         affiliation::set(room, &user, Affiliation::None, None, None, false);
     }

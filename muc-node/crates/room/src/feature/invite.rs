@@ -162,7 +162,7 @@ pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Conten
         let text = "the invitee is banned from this room: lift the ban first";
         return room.outbox.refuse(head, ErrorType::Cancel, Condition::NotAllowed, text);
     }
-    let route = |invitee: &Jid| room.federation().route_invitation(&incoming.from, &invitee.to_bare());
+    let route = |invitee: &Jid| room.federation().sharing().route_invitation(&incoming.from, &invitee.to_bare());
     let copies: Vec<_> = match invitees.iter().map(route).collect() {
         Ok(copies) => copies,
         Err(text) => return room.outbox.refuse(head, ErrorType::Cancel, Condition::NotAllowed, &text),
@@ -190,7 +190,7 @@ pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Conten
         }
         if let Some(copy) = copy {
             let reason = invite.children().find("reason", ns::MUC_USER).map(|reason| reason.text()).unwrap_or_default();
-            room.federation().queue_invitation(&copy, incoming.from.to_bare(), invitee.into_bare(), &reason);
+            room.federation().sharing().queue_invitation(&copy, incoming.from.to_bare(), invitee.into_bare(), &reason);
             continue;
         }
         send_invitation(&room.info, &mut room.outbox, invite, &incoming.from, &invitee);

@@ -16,7 +16,7 @@ use super::fast_reconnect::{self, wants_annotation};
 use super::pending_joins::PendingJoins;
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
 use super::{Feature, Incoming, affiliation_versions, leave, members, nick, presence, sanitize_presence};
-use crate::federation::on_demand;
+use crate::federation::sharing;
 use crate::payload::{HistoryLimits, Join, Payload};
 use crate::render::Reflection;
 use crate::room::Room;
@@ -180,10 +180,10 @@ fn admit(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {
         };
         return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, text);
     }
-    if let Some(text) = room.federation().sender().check_remote_ban(&user) {
+    if let Some(text) = room.federation().sender().removal().check_remote_ban(&user) {
         return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, &text);
     }
-    if let Err(reason) = on_demand::check_on_demand_access(&room.info, &incoming.from) {
+    if let Err(reason) = sharing::check_on_demand_access(&room.info, &incoming.from) {
         return room.outbox.refuse(head, ErrorType::Cancel, Condition::NotAllowed, &reason);
     }
     if room.info.config().members_only && affiliation < Affiliation::Member {
@@ -401,10 +401,10 @@ fn complete_join(room: &mut Room, incoming: &Incoming<'_>, nick: &Nick, limits: 
         room.broadcast(Some(seq), variants);
     }
     room.occupants.put_in_group(nick, seq, &room.info, &mut room.outbox);
-    room.federation().federate_row(&logged);
+    room.federation().sequence().federate_row(&logged);
     // Otherwise the statement follows the client's first archive query.
     if room.info.config().archive_disabled {
-        room.federation().sender().disclose_to(&incoming.from);
+        room.federation().sender().sharing().disclose_to(&incoming.from);
     }
 }
 

@@ -84,7 +84,7 @@ pub(crate) fn remove_session(room: &mut Room, nick: &Nick, jid: &Jid, details: &
         let variants = room.view().presence_variants(&shown, smallvec::SmallVec::new());
         room.broadcast(Some(seq), variants);
     }
-    room.federation().federate_row(&logged);
+    room.federation().sequence().federate_row(&logged);
     if ingress.is_none()
         && leave.cause == Cause::Left
         && let Some(occupant) = room.occupants.get(nick).filter(|occupant| occupant.presence == session.presence)
@@ -95,7 +95,7 @@ pub(crate) fn remove_session(room: &mut Room, nick: &Nick, jid: &Jid, details: &
         // instead.
         presence::update(room, nick, newest, Reflection::default());
     }
-    room.federation().on_leave(ingress.as_ref());
+    room.federation().joins().on_leave(ingress.as_ref());
     room.lifecycle.record_leave();
 }
 

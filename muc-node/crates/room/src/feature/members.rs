@@ -74,7 +74,7 @@ pub(crate) fn flush(room: &mut Room) {
     if has_domain_changed {
         room.federation.listings.invalidate();
     }
-    room.federation().review_listings(&changed);
+    room.federation().presence().review_listings(&changed);
     let Parts { view, federation, features, outbox } = room.split();
     let list = &mut features.members;
     // The leave of a hidden occupant changes an entry too, and must stay hidden.
@@ -127,7 +127,7 @@ pub(super) fn unlist(room: &mut Room, user: &BareJid) {
     if room.affiliations.get(user).is_some_and(is_only_listed) {
         room.affiliations.remove(user);
         room.outbox.persist(Row::AffiliationGone(user.clone()));
-        room.federation().review_listings(std::slice::from_ref(user));
+        room.federation().presence().review_listings(std::slice::from_ref(user));
     }
 }
 

@@ -14,7 +14,7 @@ use super::{
     transient, urgent,
 };
 use crate::attachment;
-use crate::federation::advanced_subject_time;
+use crate::federation::sequence::advanced_subject_time;
 use crate::ids::MessageDigest;
 use crate::mention::{self, Source};
 use crate::payload::{Message, Payload};
@@ -81,7 +81,7 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
     if room.info.is_replica() {
         mention_all::apply_policy(room, &incoming.from, &content, &mut Vec::new());
         let stanza = Stanza::new(head.clone(), content);
-        return room.federation().forward_to_primary(stanza, &incoming.from, &nick, kind);
+        return room.federation().sequence().forward_to_primary(stanza, &incoming.from, &nick, kind);
     }
     let known = Precomputed { digest, ..Precomputed::default() };
     let logged = log_local_message(room, (head, &content), &incoming.from, &nick, kind, known);
@@ -158,7 +158,7 @@ pub(crate) fn broadcast_message(room: &mut Room, logged: &Arc<DecodedRow>) {
         let text = room.view().render_message(logged, message, false);
         room.broadcast(Some(logged.row.seq), text);
     }
-    room.federation().federate_row(logged);
+    room.federation().sequence().federate_row(logged);
 }
 
 /// Removes the elements that only a room may add to a message, and any `<delay/>`, which could forge the send time or

@@ -113,7 +113,7 @@ fn merge_occupant(room: &mut Room, old: &Nick, new: &Nick, request: &Incoming<'_
             room.delivery.send_logged(&session.jid, bytes, logged.row.seq, &mut room.outbox);
         }
         room.occupants.put_in_group(new, logged.row.seq, &room.info, &mut room.outbox);
-        room.federation().federate_row(&logged);
+        room.federation().sequence().federate_row(&logged);
     }
 }
 
@@ -160,5 +160,5 @@ fn change_nick_reflected(room: &mut Room, old: &Nick, new: &Nick, reflection: Re
     room.broadcast(Some(seq), before);
     room.broadcast(Some(seq), after);
     room.occupants.put_in_group(new, seq, &room.info, &mut room.outbox);
-    room.federation().federate_row(&logged);
+    room.federation().sequence().federate_row(&logged);
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::policy::peers_for_user;
+use warren_federation::peers_for_user;
 use warren_model::conversation::is_conversation;
 use warren_model::gcra::{Gcra, Keyed, Rate};
 use warren_model::{Affiliation, AffiliationRow, Notify, Now};

@@ -71,7 +71,7 @@ pub(crate) fn update(room: &mut Room, nick: &Nick, presence: Content, reflection
     let variants =
         room.view().reflected_variants(&room.view().current_presence(occupant), occupant.session_ids(), reflection);
     room.broadcast(None, variants);
-    room.federation().sender().federate_presence(nick);
+    room.federation().sender().sequence().federate_presence(nick);
 }
 
 fn answer_probe(view: RoomView<'_>, outbox: &mut Outbox, incoming: &Incoming<'_>) {

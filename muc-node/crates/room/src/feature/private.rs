@@ -187,7 +187,7 @@ pub(crate) fn route(room: &mut Room, message: PrivateMessage<'_>) -> Result<(), 
         Err(Blocked::Silently) => return Ok(()),
     }
     if !target.is_local() {
-        return room.federation().sender().send_private_to_peer(message);
+        return room.federation().sender().sequence().send_private_to_peer(message);
     }
     if target.sessions.iter().any(|s| !room.delivery.path_is_up(s.jid.domain().as_str())) {
         // Private messages are not resent after an outage, so return an error instead of losing this one silently.

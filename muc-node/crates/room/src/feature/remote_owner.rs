@@ -59,9 +59,9 @@ fn handle_forwarded(room: &mut Room, outer: &Incoming<'_>, wrapper: &ChildRef<'_
         return refuse_unhandled(&mut room.outbox, outer);
     };
     let copy = outer.from.to_bare();
-    let decision = room.federation().authorize_remote_owner(&copy, &user);
+    let decision = room.federation().sharing().authorize_remote_owner(&copy, &user);
     if !matches!(decision, Err((ErrorType::Wait, ..))) {
-        room.federation().finish_remote_request(&copy, outer.stanza);
+        room.federation().sharing().finish_remote_request(&copy, outer.stanza);
     }
     if let Err((kind, condition, text)) = decision {
         return room.outbox.refuse(head, kind, condition, text);
@@ -137,7 +137,7 @@ fn forward(
     if incoming.sender.is_none() && !is_forwarded(incoming) {
         return Err((ErrorType::Modify, Condition::NotAcceptable, "join the room first".to_owned()));
     }
-    let Some(source) = room.federation().reachable_source() else {
+    let Some(source) = room.federation().sharing().reachable_source() else {
         let text = format!(
             "{} keeps this room's settings and members, and cannot be reached: try again when the link has returned",
             original_site(&room.info)
@@ -169,7 +169,7 @@ fn original_site(info: &RoomInfo) -> String {
 fn handle_response(room: &mut Room, incoming: &Incoming<'_>) -> Option<()> {
     let stanza = incoming.stanza;
     let source = room.info.shares().source().filter(|source| source.as_str() == incoming.from.as_str())?.clone();
-    if room.federation().handle_ban_response(&source, stanza) {
+    if room.federation().sharing().handle_ban_response(&source, stanza) {
         return Some(());
     }
     let clients = room.occupants.local().flat_map(|occupant| &occupant.sessions).map(|session| session.jid.as_str());

@@ -469,7 +469,7 @@ pub(super) fn tombstone_message(
         }
         room.features.retractions.unread_corrections.retain(|other| other.row.seq != version.row.seq);
         room.log.retract(version.row.clone(), updated, &mut room.outbox);
-        room.federation().sender().recall(&version);
+        room.federation().sender().sequence().recall(&version);
     }
 }
 

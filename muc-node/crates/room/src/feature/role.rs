@@ -56,7 +56,7 @@ pub(super) fn set(room: &mut Room, nick: &Nick, role: Role, reason: Option<Strin
     if role == Role::None {
         let leave = Leave { cause: Cause::Kicked, reason, actor, ..Leave::default() };
         if room.occupants.get(nick).is_some_and(|occupant| !occupant.is_local()) {
-            room.federation().sender().send_kick_to_peer(nick, &leave);
+            room.federation().sender().sequence().send_kick_to_peer(nick, &leave);
         }
         return leave::remove_occupant(room, nick, &leave);
     }
@@ -97,7 +97,7 @@ pub(crate) fn publish_role_change(
         room.broadcast(Some(seq), variants);
     }
     room.occupants.put_in_group(nick, seq, &room.info, &mut room.outbox);
-    room.federation().federate_row(&logged);
+    room.federation().sequence().federate_row(&logged);
     if gains_real_jids {
         room.features.pending_notices.queue_real_jids(nick);
     }

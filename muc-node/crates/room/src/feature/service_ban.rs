@@ -57,7 +57,7 @@ pub(crate) fn enforce(room: &mut Room) {
         if is_local {
             leave::remove_occupant(room, &nick, &leave);
         } else {
-            room.federation().recheck_remote_occupant(&nick, &leave);
+            room.federation().presence().recheck_remote_occupant(&nick, &leave);
         }
     }
 }

@@ -16,8 +16,8 @@ use super::{
     Feature, Incoming, affiliation, archive, config, destroy, disco, invite, join, presence_broadcast, private,
     remote_owner, subject, urgent,
 };
-use crate::federation::sharing::all_sites;
-use crate::federation::{outage, shared};
+use crate::federation::sharing::{self, ALL_SITES_SETTINGS, UPLINK_SETTINGS};
+use crate::federation::status::OUTAGE_SETTINGS;
 use crate::io::Deletion;
 use crate::room::Room;
 use crate::state::{Affiliations, Occupants, RoomInfo};
@@ -27,7 +27,7 @@ pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 /// All settings, in the order of the form.
 const SETTINGS: &[&[Setting]] = &[
     disco::SETTINGS,
-    all_sites::SETTINGS,
+    ALL_SITES_SETTINGS,
     join::SETTINGS,
     archive::SETTINGS,
     subject::SETTINGS,
@@ -35,8 +35,8 @@ const SETTINGS: &[&[Setting]] = &[
     invite::SETTINGS,
     admin::SETTINGS,
     presence_broadcast::SETTINGS,
-    shared::SETTINGS,
-    outage::SETTINGS,
+    UPLINK_SETTINGS,
+    OUTAGE_SETTINGS,
     urgent::SETTINGS,
 ];
 
@@ -234,7 +234,7 @@ fn build_settings_form(info: &RoomInfo, affiliations: &Affiliations) -> DataForm
         );
         fields.push(fixed(&text));
     }
-    for setting in SETTINGS.iter().copied().flatten().filter(|setting| !all_sites::omits(info, setting)) {
+    for setting in SETTINGS.iter().copied().flatten().filter(|setting| !sharing::omits_setting(info, setting)) {
         let value = (setting.get)(info.config());
         if is_read_only_setting(info, setting) {
             let shown = match setting.kind {
@@ -299,7 +299,7 @@ fn apply_settings_form(room: &mut Room, incoming: &Incoming<'_>, fields: &Conten
         );
         return Err((ErrorType::Cancel, Condition::NotAllowed, text));
     }
-    all_sites::review_form(&room.info, &incoming.from, &mut config)
+    sharing::review_all_sites_form(&room.info, &incoming.from, &mut config)
         .map_err(|text| (ErrorType::Cancel, Condition::NotAllowed, text.to_owned()))?;
     if room.info.site().archive_disabled && room.info.config().archive_disabled && !config.archive_disabled {
         return Err((
@@ -308,7 +308,7 @@ fn apply_settings_form(room: &mut Room, incoming: &Incoming<'_>, fields: &Conten
             "room archives are disabled on this service".to_owned(),
         ));
     }
-    shared::check_uplink_change(&room.info, &incoming.from, &config)
+    sharing::check_uplink_change(&room.info, &incoming.from, &config)
         .map_err(|text| (ErrorType::Cancel, Condition::NotAllowed, text))?;
     let changes = diff_affiliation_fields(&room.occupants, &room.affiliations, fields)?;
     let actor = admin::resolve_actor(room.view(), incoming);

@@ -3,7 +3,7 @@
 use warren_xmpp::{El, IqType, ns};
 
 use super::{Feature, Incoming, archive, people};
-use crate::federation::outage::site_states;
+use crate::federation::status::site_states;
 use crate::room::Room;
 
 pub(super) const FEATURE: Feature = Feature { vars: &[ns::WARREN_SITES], handle };

@@ -37,7 +37,7 @@ pub(crate) fn broadcast(room: &mut Room, nick: &str, head: &Head, content: &Cont
     let is_large = room.occupants.len() > MAX_OCCUPANTS_FOR_TYPING;
     let audience = if is_activity && is_large { Audience::Others } else { Audience::All };
     room.broadcast(None, Variants { audience, ..text.into() });
-    room.federation().sender().federate_transient_message(nick, head, content, from);
+    room.federation().sender().sequence().federate_transient_message(nick, head, content, from);
 }
 
 #[cfg(test)]

@@ -62,7 +62,7 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
     }
     let is_downgraded = post.urgent && !is_urgent;
     if room.info.is_replica() {
-        room.federation().forward_to_primary(Stanza::new(head, content), &author, &nick, LogKind::Message);
+        room.federation().sequence().forward_to_primary(Stanza::new(head, content), &author, &nick, LogKind::Message);
         if !is_in_history(room, &author, &post.id) {
             return Ok(if is_downgraded { PostOutcome::ForwardedNotUrgent } else { PostOutcome::Forwarded });
         }

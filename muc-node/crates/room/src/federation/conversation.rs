@@ -13,8 +13,9 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
+use warren_federation::Record;
 use warren_federation::peering::Event;
-use warren_federation::records::{self, Record};
+use warren_federation::records::key;
 use warren_federation::wire::conversation::{Delivery, Offer};
 use warren_federation::wire::{self, Control, Fmuc};
 use warren_model::conversation::is_conversation;
@@ -22,9 +23,9 @@ use warren_model::{Affiliation, Direction, Flavour, PeeringRow, PeeringState, Re
 use warren_xmpp::{El, Kind, PresenceType, Stanza};
 
 use gate::Gate;
+use resend::Attempt;
 
-use super::Federation;
-use super::state::{FederationState, Peering};
+use super::{FederationState, Peering};
 use crate::feature::affiliation;
 use crate::io::Effect;
 use crate::notice::{self, FixedWording, NoticeKind};
@@ -35,6 +36,8 @@ pub use resend::message_to_resend;
 pub(crate) use route::creating_neighbour;
 pub(super) use route::refusal;
 pub use route::{is_between_copies, refusal_without_copy};
+
+part!(conversation: struct Conversation);
 
 /// The indexes of [`CopyState::sides`].
 const DOWNSTREAM: usize = 0;
@@ -106,7 +109,7 @@ impl Record for CopyState {
 impl CopyState {
     /// The key of the room's record that holds the state.
     pub fn record_key(room: &BareJid) -> Box<str> {
-        records::key(Self::KIND, room)
+        key(Self::KIND, room)
     }
 
     /// Decodes the body of that record.
@@ -150,12 +153,12 @@ impl CopyState {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Conversation {
+pub(super) struct ConversationState {
     state: CopyState,
     /// The state before the current input.
     stored: CopyState,
     gate: Gate,
-    resending: Option<resend::Attempt>,
+    resending: Option<Attempt>,
     /// Whether to ask the account if it is the member of a returning copy.
     must_ask_return: bool,
     /// The last such question has found no account.
@@ -166,7 +169,7 @@ pub(super) struct Conversation {
     history_verdict: Option<Verdict>,
 }
 
-impl Conversation {
+impl ConversationState {
     pub(super) fn restore(rows: &[RecordRow]) -> Option<Box<Self>> {
         let state = CopyState::restore(rows).next()?.1.with_ends();
         Some(Box::new(Self { stored: state.clone(), state, ..Self::default() }))
@@ -206,7 +209,7 @@ impl FederationState {
     }
 }
 
-impl Federation<'_> {
+impl Conversation<'_> {
     /// Gives a new conversation its members, and connects it to their sites.
     pub(crate) fn start_conversation(&mut self, members: [BareJid; 2]) {
         self.add_members(members);
@@ -222,7 +225,7 @@ impl Federation<'_> {
             return;
         }
         self.add_members(offer.members.clone());
-        let Some(Conversation { state, .. }) = self.room.federation.conversation.as_deref_mut() else { return };
+        let Some(ConversationState { state, .. }) = self.room.federation.conversation.as_deref_mut() else { return };
         let Some(side) = state.side_of(peer) else { return };
         state.adopt(side, offer, self.now.wall);
         if state.returned_at.is_some() {
@@ -247,11 +250,11 @@ impl Federation<'_> {
             ..Side::default()
         });
         let state = CopyState { sides, has_ended, has_ends: true, ..CopyState::default() };
-        self.room.federation.conversation = Some(Box::new(Conversation { state, ..Conversation::default() }));
+        self.room.federation.conversation = Some(Box::new(ConversationState { state, ..ConversationState::default() }));
     }
 
     /// Sees each stanza for a conversation first. Returns true if the stanza needs no further handling now.
-    pub(crate) fn intercept_for_conversation(&mut self, stanza: &Stanza, from: &Jid) -> bool {
+    pub(super) fn intercept_for_conversation(&mut self, stanza: &Stanza, from: &Jid) -> bool {
         if !is_conversation(self.room.info.jid()) {
             return false;
         }
@@ -278,7 +281,7 @@ impl Federation<'_> {
         {
             self.start_if_new(&offer, peer);
         }
-        let is_neighbour = |it: &Conversation| it.state.sides.iter().any(|side| side.room.as_ref() == Some(peer));
+        let is_neighbour = |it: &ConversationState| it.state.sides.iter().any(|side| side.room.as_ref() == Some(peer));
         if !self.room.federation.conversation.as_deref().is_some_and(is_neighbour) && route::is_continued(stanza) {
             return true;
         }
@@ -288,7 +291,7 @@ impl Federation<'_> {
             self.handle_unconnected_copy(stanza, peer);
             return true;
         };
-        let Conversation { state, gate, must_ask_return, .. } = conversation;
+        let ConversationState { state, gate, must_ask_return, .. } = conversation;
         if state.returned_at.is_some() {
             *must_ask_return = true;
             return true;
@@ -358,8 +361,10 @@ impl Federation<'_> {
             && self.room.federation.shares_history_with(peer)
             && self.policy().is_allowed_peer(peer);
         match Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.control) {
-            Some(Control::File(signal)) if is_admitted => self.files().handle_file_signal(peer, signal),
-            Some(Control::Erase(signal)) if is_admitted => self.erasures().handle_erase_signal(peer, &signal, None),
+            Some(Control::File(signal)) if is_admitted => self.room.files().handle_file_signal(peer, signal),
+            Some(Control::Erase(signal)) if is_admitted => {
+                self.room.erasures().handle_erase_signal(peer, &signal, None)
+            }
             _ => self.refuse_copy(stanza, peer),
         }
     }
@@ -433,7 +438,7 @@ impl Federation<'_> {
             let mut config = self.room.info.config().clone();
             config.federation = Some(route::federation_config(&rooms));
             self.room.info.replace_config(config.into(), &self.room.log, &mut self.room.outbox);
-            self.apply_policy();
+            self.room.federation().apply_policy();
         }
         for (side, room) in rooms.iter().enumerate() {
             let is_connected = |peer: &&BareJid| old.sides[side].end.is_some() && self.policy().is_allowed_peer(peer);
@@ -446,7 +451,7 @@ impl Federation<'_> {
                 continue;
             }
             if let Some(peer) = room.as_ref().filter(|peer| self.policy().is_allowed_peer(peer)) {
-                self.sender().send_control(peer, wire::control_element());
+                self.room.sender().send_control(peer, wire::control_element());
             } else if state.local_side() == Some(side) && state.is_claimed && !old.has_ended && !state.must_resend() {
                 self.announce_delivery_failure(state.has_ended);
             }
@@ -481,6 +486,6 @@ impl Federation<'_> {
         let peering = self.room.federation.peering_or_insert(&peer, fresh);
         *peering = Peering::from_row(PeeringRow { state: PeeringState::Down, ..peering.row().clone() }, now);
         self.room.federation.save(&peer, &mut self.room.outbox);
-        self.drive_peering(&peer, Event::Loaded);
+        self.room.joins().drive_peering(&peer, Event::Loaded);
     }
 }

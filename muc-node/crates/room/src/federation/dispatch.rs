@@ -1,25 +1,124 @@
 //! Recognises the stanzas of peer rooms, and passes each to the code that handles it.
 
+mod events;
+
 use jid::{BareJid, Jid};
-use warren_federation::health::received_bytes;
 use warren_federation::peering::Event;
-use warren_federation::reason::JoinRefusal;
-use warren_federation::versioned::Version;
 use warren_federation::wire::{Announcement, Control, Fmuc, is_ack_only, is_join};
-use warren_model::PeeringState;
+use warren_federation::{JoinRefusal, Policy, Version, received_bytes};
+use warren_model::{Now, PeeringState};
 use warren_xmpp::{Kind, PresenceType, Stanza};
 
-use super::{Federation, openfire};
+use super::conversation::Conversation;
+use super::files::Transfers;
+use super::join::{self, Joins};
+use super::presence::Presence;
+use super::recovery::Recovery;
+use super::removal::{Erasures, Removal};
+use super::sequence::Sequence;
+use super::sharing::Sharing;
+use super::status::{DeliveryStatus, Health};
+use super::{PeerFeature, Sender, Topology};
+use crate::room::Room;
+
+pub(super) use events::awake_row;
+
+/// Runs the federation protocol on a borrowed room. It is returned by [`Room::federation`].
+///
+/// It needs the whole room, because a peer's stanza has the same consequences as a local user's: it appends to the log,
+/// changes the occupants and is broadcast.
+pub(crate) struct Federation<'a> {
+    pub(super) room: &'a mut Room,
+    pub(super) now: Now,
+}
+
+impl<'a> Federation<'a> {
+    pub(crate) fn new(room: &'a mut Room) -> Self {
+        Self { now: room.outbox.now(), room }
+    }
+
+    pub(super) fn policy(&self) -> Policy<'_> {
+        self.room.info.policy()
+    }
+
+    pub(super) fn topology(&self) -> Topology<'_> {
+        self.room.topology()
+    }
+
+    pub(crate) fn joins(self) -> Joins<'a> {
+        self.room.joins()
+    }
+
+    pub(crate) fn sequence(self) -> Sequence<'a> {
+        self.room.sequence()
+    }
+
+    pub(crate) fn recovery(self) -> Recovery<'a> {
+        self.room.recovery()
+    }
+
+    pub(crate) fn sharing(self) -> Sharing<'a> {
+        self.room.sharing()
+    }
+
+    pub(crate) fn conversation(self) -> Conversation<'a> {
+        self.room.conversation()
+    }
+
+    pub(crate) fn presence(self) -> Presence<'a> {
+        self.room.presence()
+    }
+
+    pub(crate) fn removal(self) -> Removal<'a> {
+        self.room.removal()
+    }
+
+    pub(crate) fn health(self) -> Health<'a> {
+        self.room.health()
+    }
+
+    pub(crate) fn status(self) -> PeerFeature<'a, DeliveryStatus> {
+        self.room.status()
+    }
+
+    pub(crate) fn files(self) -> PeerFeature<'a, Transfers> {
+        self.room.files()
+    }
+
+    pub(crate) fn erasures(self) -> PeerFeature<'a, Erasures> {
+        self.room.erasures()
+    }
+
+    pub(crate) fn sender(self) -> Sender<'a> {
+        self.room.sender()
+    }
+}
 
 impl Federation<'_> {
+    /// Offers a stanza to the parts that handle it even without a peering, and then handles it if it is from a peer.
+    /// Returns false if it is a user's stanza.
+    pub(crate) fn intercept(&mut self, stanza: &Stanza, from: &Jid) -> bool {
+        if self.room.recovery().intercept_for_recovery(stanza, from)
+            || self.room.conversation().intercept_for_conversation(stanza, from)
+            || self.room.sharing().handle_sharing_error(stanza, from)
+        {
+            return true;
+        }
+        let is_from_peer = self.topology().is_federation_stanza(stanza, from);
+        if is_from_peer {
+            self.handle_stanza(stanza, from);
+        }
+        is_from_peer
+    }
+
     /// Handles a stanza from a room on another site.
-    pub(crate) fn handle_stanza(&mut self, stanza: &Stanza, from: &Jid) {
+    fn handle_stanza(&mut self, stanza: &Stanza, from: &Jid) {
         let peer = from.to_bare();
         self.dispatch(&peer, stanza, from);
-        self.sync_if_paused(&peer);
+        self.room.joins().sync_if_paused(&peer);
         // An acknowledgement states whether messages were refused, so it must follow that decision.
-        if self.room.federation.peering(&peer).is_some_and(super::state::Peering::owes_ack_now) {
-            self.sender().send_ack_to_peer(&peer);
+        if self.room.federation.peering(&peer).is_some_and(super::Peering::owes_ack_now) {
+            self.room.sender().sequence().send_ack_to_peer(&peer);
         }
         // Count the stanza afterwards, because a join creates the peering.
         if let Some(peering) = self.room.federation.peering_mut(&peer) {
@@ -43,51 +142,53 @@ impl Federation<'_> {
             && is_ack_only(&stanza.content);
         if is_routine {
             self.handle_stanza(stanza, from);
-            self.sender().update_health_of(peer);
+            self.room.sender().health().update_health_of(peer);
         }
         is_routine
     }
 
     fn dispatch(&mut self, peer: &BareJid, stanza: &Stanza, from: &Jid) {
         if stanza.head.type_.is_error() {
-            return self.handle_peer_error(peer, stanza);
+            return self.room.joins().handle_peer_error(peer, stanza);
         }
         if stanza.head.kind() == Kind::Iq {
-            return self.handle_openfire_occupants(peer, stanza);
+            return self.room.joins().handle_openfire_occupants(peer, stanza);
         }
-        let Some(mut fmuc) = Fmuc::read(&stanza.content) else { return self.handle_non_fmuc_stanza(peer, stanza) };
+        let Some(mut fmuc) = Fmuc::read(&stanza.content) else {
+            return self.room.joins().handle_non_fmuc_stanza(peer, stanza);
+        };
         if !self.policy().may_be_warren(peer) {
             fmuc = fmuc.without_extensions();
         }
-        if self.intercept_for_sharing(peer, stanza, &fmuc) {
+        if self.room.sharing().intercept_for_sharing(peer, stanza, &fmuc) {
             return;
         }
         if !self.policy().is_allowed_peer(peer) {
             if is_join(stanza) {
-                self.sender().reject_peer(peer, JoinRefusal::SiteNotAllowed);
+                self.room.sender().presence().reject_peer(peer, JoinRefusal::SiteNotAllowed);
             }
             return;
         }
         // File data is no sign of progress for the peering's own timeouts.
         if let Some(Control::File(signal)) = fmuc.control {
-            return self.files().handle_file_signal(peer, signal);
+            return self.room.files().handle_file_signal(peer, signal);
         }
         let now = self.now.mono;
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             peering.record_received(now);
         }
-        self.sender().detect_openfire(peer, stanza, &fmuc);
+        self.room.sender().joins().detect_openfire(peer, stanza, &fmuc);
         if self
             .room
             .federation
             .peering(peer)
             .is_some_and(|peering| peering.is_plain_downlink() && peering.state() == PeeringState::Down)
         {
-            self.drive_peering(peer, Event::Reachable);
+            self.room.joins().drive_peering(peer, Event::Reachable);
         }
         match stanza.head.kind() {
             Kind::Presence => self.handle_peer_presence(peer, from, stanza, &fmuc),
-            Kind::Message => self.handle_peer_message(peer, from, stanza, &fmuc),
+            Kind::Message => self.room.sequence().handle_peer_message(peer, from, stanza, &fmuc),
             Kind::Iq => {}
         }
     }
@@ -97,19 +198,21 @@ impl Federation<'_> {
             return;
         }
         let occupant = if self.topology().is_openfire(peer) {
-            openfire::openfire_presence_target(self.topology(), peer, from, stanza, fmuc)
+            join::openfire_presence_target(self.topology(), peer, from, stanza, fmuc)
         } else {
             fmuc.from.clone().zip(from.resource().map(ToOwned::to_owned))
         };
         if is_join(stanza) && fmuc.peering && fmuc.from.is_none() {
-            return self.with_bulk_transfer(peer, |this| this.handle_peer_join(peer, None, stanza, fmuc));
+            return self.room.joins().with_bulk_transfer(peer, |this| this.handle_peer_join(peer, None, stanza, fmuc));
         }
         let Some((user, nick)) = occupant else { return };
-        if self.handle_remote_kick(peer, &user, stanza, fmuc) {
+        if self.room.removal().handle_remote_kick(peer, &user, stanza, fmuc) {
             return;
         }
         if is_join(stanza) && fmuc.peering {
             return self
+                .room
+                .joins()
                 .with_bulk_transfer(peer, |this| this.handle_peer_join(peer, Some((&user, &nick)), stanza, fmuc));
         }
         // A peer without Warren's extensions asks to federate by sending an ordinary join. Decide whether this presence
@@ -124,18 +227,20 @@ impl Federation<'_> {
             .peering(peer)
             .is_some_and(|peering| peering.is_warren() && peering.state() != PeeringState::Idle);
         let expected = !self.topology().is_uplink_or_candidate(peer)
-            || openfire::is_reverse_openfire_join(self.topology(), peer, stanza);
+            || join::is_reverse_openfire_join(self.topology(), peer, stanza);
         if is_join(stanza) && !fmuc.has_warren_extensions() && !self.room.federation.is_up(peer) && expected && !in_use
         {
             return self
+                .room
+                .joins()
                 .with_bulk_transfer(peer, |this| this.handle_peer_join(peer, Some((&user, &nick)), stanza, fmuc));
         }
         if let (Some(people), Some(peering)) = (&fmuc.sketch, self.room.federation.peering_mut(peer)) {
             peering.store_sketch(people.clone());
         }
-        self.handle_remote_presence(peer, &user, &nick, stanza, fmuc);
+        self.room.presence().handle_remote_presence(peer, &user, &nick, stanza, fmuc);
         if is_join(stanza) {
-            self.sender().repeat_openfire_join_response(peer);
+            self.room.sender().joins().repeat_openfire_join_response(peer);
         }
     }
 
@@ -145,37 +250,39 @@ impl Federation<'_> {
         if let (Some(_), Some(path)) = (fmuc.resumed(), &fmuc.path)
             && !self.room.federation.is_other_sync(peer, fmuc)
         {
-            self.handle_upstream_path(peer, path);
+            self.room.joins().handle_upstream_path(peer, path);
         }
-        self.handle_peer_ack(peer, fmuc);
+        self.room.sequence().handle_peer_ack(peer, fmuc);
         let Some(control) = &fmuc.control else {
             let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) else {
                 return fmuc.from.is_none() && !fmuc.peering;
             };
-            self.sender().handle_ban_signal(peer, signal);
+            self.room.sender().removal().handle_ban_signal(peer, signal);
             return true;
         };
         match control {
-            Control::Reject(explanation) => self.handle_rejection(peer, explanation),
-            Control::Left => self.drive_peering(peer, Event::Left),
-            Control::Resync => self.handle_resync_request(peer, fmuc.sync),
-            Control::Resumed(resumed) => self.handle_resumed(peer, resumed, fmuc),
-            Control::Backlog => self.handle_backlog(peer, fmuc),
-            Control::Synced { confirmed_user } => self.handle_synced(peer, confirmed_user.as_ref(), fmuc),
+            Control::Reject(explanation) => self.room.joins().handle_rejection(peer, explanation),
+            Control::Left => self.room.joins().drive_peering(peer, Event::Left),
+            Control::Resync => self.room.joins().handle_resync_request(peer, fmuc.sync),
+            Control::Resumed(resumed) => self.room.joins().handle_resumed(peer, resumed, fmuc),
+            Control::Backlog => self.room.joins().handle_backlog(peer, fmuc),
+            Control::Synced { confirmed_user } => self.room.joins().handle_synced(peer, confirmed_user.as_ref(), fmuc),
             Control::Gone if self.room.federation.peering(peer).is_some_and(|it| it.is_other_sync(fmuc.sync)) => {}
-            Control::Gone => self.drive_peering(peer, Event::DownstreamEmpty),
-            Control::Truncated => self.handle_truncated(peer, fmuc),
-            Control::Missed(missed) => self.handle_missed(peer, missed, fmuc),
-            Control::Waiting(precedence) => self.sender().handle_waiting(peer, *precedence),
-            Control::Clock(signal) => self.sender().handle_clock(peer, *signal),
+            Control::Gone => self.room.joins().drive_peering(peer, Event::DownstreamEmpty),
+            Control::Truncated => self.room.repair().handle_truncated(peer, fmuc),
+            Control::Missed(missed) => self.room.repair().handle_missed(peer, missed, fmuc),
+            Control::Waiting(precedence) => self.room.sender().joins().handle_waiting(peer, *precedence),
+            Control::Clock(signal) => self.room.sender().joins().handle_clock(peer, *signal),
             Control::Receipt(number) => self.room.federation.receipts.confirm(peer, *number),
             Control::Announcement(announcement, version) => self.handle_announcement(peer, announcement, *version),
-            Control::Standby(signal) => self.handle_standby_signal(peer, signal),
-            Control::Known(known) => self.announcements().handle_known(peer, *known),
-            Control::Erase(signal) => self.erasures().handle_erase_signal(peer, signal, fmuc.p.as_deref()),
-            Control::EarlyReceipt(receipt) => self.sender().handle_early_receipt(peer, &receipt.id, receipt.is_stored),
-            Control::Status(signal) => self.status().handle_status_signal(peer, signal),
-            Control::Unheard(report) => self.sender().handle_unheard(peer, report),
+            Control::Standby(signal) => self.room.joins().handle_standby_signal(peer, signal),
+            Control::Known(known) => self.room.announcements().handle_known(peer, *known),
+            Control::Erase(signal) => self.room.erasures().handle_erase_signal(peer, signal, fmuc.p.as_deref()),
+            Control::EarlyReceipt(receipt) => {
+                self.room.sender().sequence().handle_early_receipt(peer, &receipt.id, receipt.is_stored)
+            }
+            Control::Status(signal) => self.room.status().handle_status_signal(peer, signal),
+            Control::Unheard(report) => self.room.sender().sequence().handle_unheard(peer, report),
             // `dispatch` has already handled these.
             Control::File(_) | Control::Sharing(_) => {}
         }
@@ -183,16 +290,16 @@ impl Federation<'_> {
     }
 
     fn handle_announcement(&mut self, peer: &BareJid, announcement: &Announcement, version: Option<Version>) {
-        if !self.announcements().accept(peer, announcement, version) {
+        if !self.room.announcements().accept(peer, announcement, version) {
             return;
         }
         match announcement {
-            Announcement::Path(path) => self.handle_upstream_path(peer, path),
-            Announcement::Total(total) => self.sender().handle_total(peer, Some(*total)),
-            Announcement::Serving(ships) => self.handle_serving(peer, ships),
-            Announcement::Sites => self.status().handle_outdated_sites(peer),
-            Announcement::Away(until) => self.sender().handle_peer_maintenance(peer, *until),
-            Announcement::Unreachable(rooms) => self.handle_outage_report(peer, rooms),
+            Announcement::Path(path) => self.room.joins().handle_upstream_path(peer, path),
+            Announcement::Total(total) => self.room.sender().presence().handle_total(peer, Some(*total)),
+            Announcement::Serving(ships) => self.room.joins().handle_serving(peer, ships),
+            Announcement::Sites => self.room.status().handle_outdated_sites(peer),
+            Announcement::Away(until) => self.room.sender().joins().handle_peer_maintenance(peer, *until),
+            Announcement::Unreachable(rooms) => self.room.health().handle_outage_report(peer, rooms),
         }
     }
 }

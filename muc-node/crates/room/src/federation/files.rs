@@ -25,18 +25,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::files::signal::{Demand, Lane, Signal as FileSignal};
-use warren_federation::files::window::Window;
-use warren_federation::records::Record;
-use warren_federation::wire;
+use warren_federation::files::{Demand, Lane, Signal as FileSignal, Window};
+use warren_federation::{Record, wire};
 use warren_model::files::{FileId, FileQuery};
 use warren_model::{PeerConfig, Query, QueryResult, RecordRow};
 
 use access::Grant;
 use pending::Pending;
+use revisit::Retries;
 use serve::Requester;
 
-use super::feature::{PeerEvent, PeerFeature};
+use super::{PeerEvent, PeerFeature};
 use crate::io::{ReadId, Site};
 use crate::reader::Reader;
 
@@ -74,7 +73,7 @@ pub(crate) struct Transfers {
     /// By the domain of the peer's rooms.
     grants: BTreeMap<BareJid, Grant>,
     pending: Pending,
-    retries: revisit::Retries,
+    retries: Retries,
     windows: BTreeMap<(BareJid, Lane), Window>,
     requesters: BTreeMap<(BareJid, Lane), Requester>,
     reads: BTreeMap<ReadId, Read>,

@@ -17,6 +17,7 @@ mod access;
 mod announce;
 mod ids;
 mod index;
+mod inventory;
 mod maintenance;
 mod pull;
 mod serve;
@@ -26,9 +27,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::archive::index::Index;
-use warren_federation::archive::signal::{self, Piece, Response, Signal};
-use warren_federation::records::Record;
+use warren_federation::Record;
+use warren_federation::archive::{self, Index, Piece, Response, Signal};
 use warren_model::gcra::Gcra;
 use warren_model::{Query, QueryResult, RecordRow, Seq};
 use warren_xmpp::broadcast::PeerClass;
@@ -38,18 +38,25 @@ use announce::Announcer;
 use maintenance::Maintenance;
 use pull::Pull;
 use serve::Job;
+use session::Session;
 
-use super::Federation;
-use super::feature::PeerEvent;
+use super::PeerEvent;
 use crate::io::{Effect, ReadId};
 use crate::reader::Reader;
 use crate::recovery_call::Call;
 
 pub(super) use ids::RecoveredIds;
+pub(crate) use inventory::recreator;
+pub use inventory::{
+    awaits_recovered_room, holding, is_on_former_hub, lost_source, recreated_config, request_for_offer,
+    revives_destroyed_room,
+};
+
+part!(recovery: struct Recovery);
 
 /// Whether the room may exchange its archive with a peer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Gate {
+pub(super) enum Gate {
     Open,
     /// The room does not know its members and settings yet.
     Wait,
@@ -81,7 +88,7 @@ struct Read {
 
 /// The state of recovery in one room, in both roles.
 #[derive(Debug, Default)]
-pub(crate) struct Recoveries {
+pub(super) struct Recoveries {
     index: Index,
     pulls: BTreeMap<BareJid, Pull>,
     /// The latest request of each site.
@@ -130,7 +137,7 @@ impl Recoveries {
             PeerEvent::Resumed => return,
         };
         let pulls = self.pulls.iter_mut().filter(|(source, _)| source.domain().as_str() == site);
-        pulls.filter_map(|(_, pull)| pull.session.as_mut()).for_each(session::Session::hurry);
+        pulls.filter_map(|(_, pull)| pull.session.as_mut()).for_each(Session::hurry);
     }
 
     fn wake_at(&mut self, time: Duration) {
@@ -142,13 +149,13 @@ impl Recoveries {
     }
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     fn recoveries(&mut self) -> &mut Recoveries {
         &mut self.room.peer_features.recoveries
     }
 
     /// Returns true if the stanza belongs to a recovery, and needs no further handling.
-    pub(crate) fn intercept_for_recovery(&mut self, stanza: &Stanza, from: &Jid) -> bool {
+    pub(super) fn intercept_for_recovery(&mut self, stanza: &Stanza, from: &Jid) -> bool {
         if let Some(call) = Call::read(stanza, self.room.info.site()) {
             match self.prepare_recovery(&call) {
                 Some(progress) => self.room.outbox.push(Effect::Recovery(call.source, progress)),
@@ -157,7 +164,7 @@ impl Federation<'_> {
             return true;
         }
         let Err(peer) = from.try_as_full() else { return false };
-        if !signal::has_signal_id(stanza) || !self.room.info.site().peers.contains_key(peer.domain().as_str()) {
+        if !archive::has_signal_id(stanza) || !self.room.info.site().peers.contains_key(peer.domain().as_str()) {
             return false;
         }
         let session = self.room.peer_features.recoveries.pulls.get_mut(peer).and_then(|pull| pull.session.as_mut());

@@ -6,8 +6,7 @@ use warren_federation::wire::{self, peer_occupant_jid};
 use warren_model::Role;
 use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, ns};
 
-use super::attachments;
-use super::topology::Topology;
+use super::{Topology, sequence};
 use crate::mention;
 use crate::payload::{Leave, Message, RoleChange};
 use crate::render::{Item, delay, status_bytes};
@@ -23,7 +22,7 @@ pub(super) fn message(
     delayed: bool,
 ) -> Bytes {
     let info = topology.info;
-    let (content, mut fmuc) = attachments::for_peer(topology, peer, &message.content, &message.files, fmuc);
+    let (content, mut fmuc) = sequence::content_for_peer(topology, peer, &message.content, &message.files, fmuc);
     if message.mentions.is_some()
         && topology.state.peering(peer).is_some_and(|peering| peering.is_warren() && peering.extensions.mentions)
     {

@@ -15,14 +15,19 @@
 
 mod access;
 mod adoption;
-pub(crate) mod all_sites;
+mod all_sites;
 mod checks;
 mod delegation;
+mod derivation;
+mod disclosure;
 mod ending;
 mod follow;
+mod form_fields;
 mod hub_change;
 mod invitations;
+mod move_to_hub;
 mod offers;
+mod on_demand;
 mod remote_owners;
 mod restore;
 mod restriction;
@@ -32,36 +37,42 @@ mod state_recovery;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::records::Record;
-use warren_federation::sharing::shares::{Shares, Source};
-use warren_federation::sharing::signal::{MAX_ID_CHARS, Signal, element, presence, truncate, version_of};
-use warren_federation::sharing::terms;
-use warren_federation::versioned::{Retry, Version};
+use warren_federation::sharing::terms::Assembly;
+use warren_federation::sharing::{MAX_ID_CHARS, Shares, Signal, Source, element, presence, truncate, version_of};
 use warren_federation::wire::{self, Control, Fmuc};
+use warren_federation::{Record, Retry, Version};
 use warren_model::RecordRow;
 use warren_model::conversation::is_conversation;
 use warren_xmpp::{El, Kind, Stanza};
 
 use snapshot::SavedSnapshot;
 
-use super::Federation;
-use super::feature::PeerFeature;
-use super::topology::Topology;
+use super::{PeerFeature, Topology};
 
+pub(crate) use all_sites::{ALL_SITES_SETTINGS, IS_MOVING, omits_setting, review_all_sites_form};
+pub(super) use disclosure::Disclosure;
+pub(crate) use disclosure::{description_with_sites, without_statement};
 pub use ending::response_from_tombstone;
 pub(super) use follow::report_of_absence;
+pub(crate) use form_fields::{UPLINK_SETTINGS, check_uplink_change, shared_rooms_field};
+pub(crate) use move_to_hub::authorize_move;
+pub use move_to_hub::is_move_request;
 pub(super) use offers::Offers;
+pub use on_demand::{EMPTY_ROOM_TTL, on_demand_address, on_demand_disco_info};
+pub(crate) use on_demand::{check_on_demand_access, check_upstream_access, on_demand_config};
 pub(crate) use remote_owners::has_site_ban;
+
+part!(sharing: struct Sharing, struct SharingSender);
 
 /// The progress of the offers that a room receives.
 #[derive(Debug, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
-pub(crate) struct Sharing {
+pub(crate) struct SharingState {
     /// Whether the offers reflect the room's settings, its affiliations and the site's peers.
     is_current: bool,
     /// The parts of the source's offer that have arrived so far.
-    incoming: Option<terms::Assembly>,
-    incoming_restriction: Option<terms::Assembly>,
+    incoming: Option<Assembly>,
+    incoming_restriction: Option<Assembly>,
     /// Repeats [`Source::undelivered`].
     reports: Retry,
     /// Asks for a new offer while the source is lost.
@@ -79,7 +90,7 @@ pub(crate) struct Sharing {
     saved: Option<Box<SavedSnapshot>>,
 }
 
-impl Sharing {
+impl SharingState {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
         Self { saved: SavedSnapshot::restore(rows).next().map(|(_, saved)| Box::new(saved)), ..Self::default() }
     }
@@ -94,7 +105,7 @@ impl Sharing {
         self.is_current = false;
     }
 
-    pub(crate) fn deadline(&self) -> Option<Duration> {
+    pub(super) fn deadline(&self) -> Option<Duration> {
         [&self.reports, &self.probes, &self.ban_requests, &self.move_request]
             .into_iter()
             .filter_map(Retry::deadline)
@@ -102,10 +113,10 @@ impl Sharing {
     }
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     /// Returns true if the stanza is an error that responds to an offer, or reveals the loss of this copy's source.
     /// Such an error can come from a room with which there is no peering.
-    pub(crate) fn handle_sharing_error(&mut self, stanza: &Stanza, from: &Jid) -> bool {
+    pub(super) fn handle_sharing_error(&mut self, stanza: &Stanza, from: &Jid) -> bool {
         if stanza.head.kind() != Kind::Presence
             || !stanza.head.type_.is_error()
             || !self.topology().may_share_with(from)
@@ -127,12 +138,12 @@ impl Federation<'_> {
             return false;
         }
         if let Some(stored) = fmuc.stored_offer {
-            if self.offers().defers_to_recovery(peer, stored) {
+            if self.room.offers().defers_to_recovery(peer, stored) {
                 return true;
             }
-            self.offers().handle_enforced_version(peer, stored);
-            self.offers().handle_versioned_copy(peer);
-            self.offers().handle_report(peer, stored);
+            self.room.offers().handle_enforced_version(peer, stored);
+            self.room.offers().handle_versioned_copy(peer);
+            self.room.offers().handle_report(peer, stored);
         }
         match &fmuc.control {
             Some(Control::Sharing(signal)) => {
@@ -146,13 +157,14 @@ impl Federation<'_> {
             }
             // The service may have given up on this copy while the original room's site was offline.
             Some(Control::Synced { .. })
-                if self.room.info.shares().is_invited_copy() && self.is_recovering_from(peer) =>
+                if self.room.info.shares().is_invited_copy()
+                    && self.room.peer_features.recoveries.is_recovering_from(self.room.info.site(), peer) =>
             {
-                self.pull_archive(peer);
+                self.room.recovery().pull_archive(peer);
             }
-            Some(Control::Gone) => self.offers().handle_missing_copy(peer),
+            Some(Control::Gone) => self.room.offers().handle_missing_copy(peer),
             None if fmuc.peering && (fmuc.h.is_some() || fmuc.stored_offer.is_some()) => {
-                self.offers().prepare_sync_with(peer);
+                self.room.offers().prepare_sync_with(peer);
             }
             _ => {}
         }
@@ -164,24 +176,24 @@ impl Federation<'_> {
         let id = id.as_deref();
         let version = id.and_then(version_of).unwrap_or(Version::NONE);
         match signal {
-            Signal::Subscribe => self.offers().check_copies_at(peer.domain().as_str()),
+            Signal::Subscribe => self.room.offers().check_copies_at(peer.domain().as_str()),
             Signal::Check => self.report_stored_offer(peer),
             Signal::Offer(part) => self.handle_offer(peer, stanza, id.unwrap_or_default(), part),
             Signal::Withdraw(header, kind) => self.handle_withdrawal(peer, id, header, *kind),
             Signal::Describe(header) => self.send_state(peer, id, header),
             Signal::State(part) => self.handle_state(peer, id.unwrap_or_default(), part),
             Signal::Accepted { has_versions: true }
-                if id.is_some() && self.offers().defers_to_recovery(peer, version) => {}
+                if id.is_some() && self.room.offers().defers_to_recovery(peer, version) => {}
             Signal::Accepted { .. } if !self.room.peer_features.offers.by_copy.contains_key(peer) => {
                 if id.is_some() {
-                    self.offers().send_signal(peer, id, element("unknown"));
+                    self.room.offers().send_signal(peer, id, element("unknown"));
                 }
             }
             Signal::Accepted { has_versions } => {
                 if *has_versions {
-                    self.offers().handle_versioned_copy(peer);
+                    self.room.offers().handle_versioned_copy(peer);
                 }
-                self.offers().handle_report(peer, version);
+                self.room.offers().handle_report(peer, version);
             }
             Signal::Newer(objection) => self.handle_objection(peer, version, objection),
             Signal::Restrict(part) => self.handle_restriction(peer, version, part),
@@ -209,7 +221,7 @@ impl Federation<'_> {
         self.maintain_move();
         self.maintain_remote_owners();
         self.update_routes();
-        self.offers().update_offers();
+        self.room.offers().update_offers();
         if self.room.info.shares().active_source().is_some_and(|source| !source.undelivered.is_empty()) {
             self.room.federation.sharing.reports.start(self.now.mono);
         }
@@ -218,8 +230,8 @@ impl Federation<'_> {
 
     pub(super) fn send_due_signals(&mut self) {
         self.maintain_sharing();
-        self.offers().send_due_offers();
-        self.offers().send_due_checks();
+        self.room.offers().send_due_offers();
+        self.room.offers().send_due_checks();
         self.send_due_delivery_reports();
         self.send_due_probe();
         self.send_due_move_request();
@@ -262,13 +274,13 @@ impl Federation<'_> {
     /// Like [`Self::store_shares`], and applies the consequences for the peerings.
     fn change_shares(&mut self, change: impl FnOnce(&mut Shares)) {
         if self.store_shares(change) {
-            self.apply_policy();
+            self.room.federation().apply_policy();
         }
     }
 
     fn change_source(&mut self, change: impl FnOnce(&mut Source)) {
         if self.store_source(change) {
-            self.apply_policy();
+            self.room.federation().apply_policy();
         }
     }
 }

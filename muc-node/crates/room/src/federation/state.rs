@@ -7,38 +7,27 @@ use std::ops::RangeBounds;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::gap::GapStatus;
-use warren_federation::health::PeeringHealth;
-use warren_federation::peering::{self, Gaps};
-use warren_federation::records::Record;
-use warren_federation::seen::SeenMessages;
+use warren_federation::peering::Gaps;
 use warren_federation::wire::{self, Fmuc};
+use warren_federation::{GapStatus, PeeringHealth, Record, SeenMessages};
 use warren_model::{
     ArchiveRef, Direction, FmucKeyRow, LogRow, Now, PeeringRow, PeeringState, PeeringStatus, RecordRow, Row, Seq,
 };
 use warren_xmpp::{El, ns};
 
-use super::continuity::Continuity;
-use super::conversation::Conversation;
-use super::disclosure::Disclosure;
-use super::early::{EarlyCopies, Overtaking};
-use super::held::HeldMessages;
-use super::lineage::Lineage;
-use super::listings::Listings;
-use super::outage::Outages;
-use super::receipts::Receipts;
-use super::reconnect::SyncPrecedence;
+use super::conversation::ConversationState;
+use super::join::{StandbyState, SyncPrecedence};
+use super::presence::{Listings, Summary};
 use super::recovery::RecoveredIds;
-use super::remote_bans::RemoteBans;
-use super::replica::ReplicaQueue;
-use super::sharing::Sharing;
-use super::standby::{Covered, StandbyState};
-use super::summary::Summary;
-use super::unheard::RecentReports;
+use super::removal::RemoteBans;
+use super::repair::{Continuity, Covered, Lineage};
+use super::sequence::{EarlyCopies, HeldMessages, Overtaking, Receipts, RecentReports, ReplicaQueue};
+use super::sharing::{Disclosure, SharingState};
+use super::status::Outages;
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Delivery, Outbox, RoomInfo};
 
-pub(super) type Peering = peering::Peering<PeerParts>;
+pub(super) type Peering = warren_federation::peering::Peering<PeerParts>;
 
 /// What the parts keep for each peering. It is created and deleted with the peering.
 #[derive(Clone, Debug, Default)]
@@ -69,11 +58,11 @@ pub(crate) struct FederationState {
     pub(super) held: HeldMessages,
     pub(super) unheard: RecentReports,
     pub(super) disclosure: Disclosure,
-    pub(crate) sharing: Sharing,
+    pub(crate) sharing: SharingState,
     /// When to send the changed totals of [`super::summary`].
     pub(super) totals_due: Option<Duration>,
     /// Set in a private conversation between users of different sites.
-    pub(super) conversation: Option<Box<Conversation>>,
+    pub(super) conversation: Option<Box<ConversationState>>,
     /// Whether the record [`RecordRow::AWAKE`] exists.
     pub(super) is_awake: bool,
     upstream_deadline: Option<Duration>,
@@ -96,8 +85,8 @@ impl FederationState {
             listings: Listings::restore(records),
             held: HeldMessages::restore(records),
             disclosure: Disclosure::restore(records),
-            conversation: Conversation::restore(records),
-            sharing: Sharing::restore(records),
+            conversation: ConversationState::restore(records),
+            sharing: SharingState::restore(records),
             is_awake: records.iter().any(|record| &*record.key == RecordRow::AWAKE),
             ..Self::default()
         };

@@ -15,7 +15,9 @@
 //! - `site_list`: the sites behind the peers
 
 mod files;
+mod health;
 mod messages;
+mod outage;
 mod review;
 mod routes;
 mod site_list;
@@ -24,23 +26,27 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::records::Record;
-use warren_federation::status::answers::Answers;
-use warren_federation::status::estimate::{self, Progress};
-use warren_federation::status::ledger::Ledger;
-use warren_federation::status::report::{Report, State};
-use warren_federation::status::signal::{Answer, Question, Signal};
+use warren_federation::Record;
+use warren_federation::status::{
+    Answer, Answers, Ledger, MIN_BACKLOG_STANZAS, Progress, Question, Report, Signal, State,
+};
 use warren_federation::wire::{self, Fmuc};
 use warren_model::{Direction, PeeringState, QueryResult, RecordRow, Seq};
 use warren_xmpp::{El, Head, Stanza, ns};
 
 use files::LocalFiles;
 use messages::{Messages, Refusals};
+use review::Schedule;
 use routes::Routes;
 
-use super::feature::{PeerEvent, PeerFeature, SyncStart};
+use super::{PeerEvent, PeerFeature, SyncStart};
 use crate::io::ReadId;
 use crate::state::{DecodedRow, Outbox};
+
+pub(super) use outage::Outages;
+pub(crate) use outage::{OUTAGE_SETTINGS, site_states};
+
+part!(health: struct Health, struct HealthSender);
 
 /// A further message replaces the one that was requested first.
 pub(crate) const MAX_WATCHES_PER_CLIENT: usize = 64;
@@ -109,7 +115,7 @@ pub(crate) struct DeliveryStatus {
     refusals: Refusals,
     clients: BTreeMap<Jid, VecDeque<Watch>>,
     commands: Vec<PendingCommand>,
-    schedule: review::Schedule,
+    schedule: Schedule,
     /// The peers whose site list has just become outdated.
     outdated_peers: Vec<BareJid>,
 }
@@ -225,8 +231,8 @@ impl PeerFeature<'_, DeliveryStatus> {
 
     /// Advances the peer's watermark. Every peer acknowledges every message, so this must not visit other peers.
     pub(super) fn record_status_ack(&mut self, peer: &BareJid, seq: Seq, fmuc: &Fmuc) {
-        let in_transit = self.room.federation.peering(peer).map_or(0, super::state::Peering::unacknowledged);
-        let has_backlog = in_transit >= estimate::MIN_BACKLOG_STANZAS || self.room.delivery.is_syncing(peer);
+        let in_transit = self.room.federation.peering(peer).map_or(0, super::Peering::unacknowledged);
+        let has_backlog = in_transit >= MIN_BACKLOG_STANZAS || self.room.delivery.is_syncing(peer);
         let status = &mut *self.state;
         // A join can come from a room that has lost its data, or that has been rolled back to an earlier release.
         if let Some(known) = status.peers.get_mut(peer)

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourceRef};
-use warren_federation::policy::Policy;
+use warren_federation::Policy;
 use warren_model::{Flavour, FlavourHint, Now, OutagePolicy, PeeringStatus, Seq};
 use warren_xmpp::{IqType, Kind, Stanza, ns};
 
-use super::state::{FederationState, Peering};
-use super::{openfire, replica};
+use super::join::OCCUPANT_QUERY_ID;
+use super::{FederationState, Peering, sequence};
 use crate::state::{Delivery, Home, Nick, Occupant, Occupants, RoomInfo, RoomLog};
 
 /// A read-only view that combines the configuration with the current peerings and occupants.
@@ -35,9 +35,7 @@ impl<'a> Topology<'a> {
         if self.state.has_peers() && self.state.is_peer(&from.to_bare()) {
             let head = &stanza.head;
             return head.kind() != Kind::Iq
-                || from.is_bare()
-                    && head.type_ == IqType::Result
-                    && head.id.as_deref() == Some(openfire::OCCUPANT_QUERY_ID);
+                || from.is_bare() && head.type_ == IqType::Result && head.id.as_deref() == Some(OCCUPANT_QUERY_ID);
         }
         stanza.content.has("fmuc", ns::FMUC)
             && stanza.head.kind() != Kind::Iq
@@ -207,7 +205,7 @@ impl<'a> Topology<'a> {
         };
         let others = [
             self.failover_deadline(now),
-            replica::replica_deadline(self, delivery),
+            sequence::replica_deadline(self, delivery),
             self.state.upstream_deadline(),
             self.state.conversation.as_ref().and_then(|conversation| conversation.deadline()),
             self.state.sharing.deadline(),

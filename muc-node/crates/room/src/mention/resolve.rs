@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid, ResourceRef};
-use warren_federation::policy::peers_for_user;
+use warren_federation::peers_for_user;
 use warren_model::groups::GUEST_PREFIX;
 use warren_model::people::Lookup;
 use warren_model::{Affiliation, Vouch};

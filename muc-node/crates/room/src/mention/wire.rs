@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use jid::BareJid;
-use warren_federation::policy::peers_for_user;
+use warren_federation::peers_for_user;
 use warren_model::files::FileId;
 use warren_xmpp::{El, ns};
 

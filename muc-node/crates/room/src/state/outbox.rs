@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
-use warren_federation::records::Writer;
+use warren_federation::Writer;
 use warren_model::{Now, Query, Row};
 use warren_xmpp::broadcast::{Audience, Output, PeerClass};
 use warren_xmpp::{Condition, El, ErrorType, Head, error_reply, result_reply};

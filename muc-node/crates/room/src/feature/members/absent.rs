@@ -8,7 +8,7 @@ use warren_model::people::Lookup;
 use warren_model::{Affiliation, Role};
 
 use crate::feature::{affiliation, people};
-use crate::federation::listings::Listings;
+use crate::federation::presence::Listings;
 use crate::search::fold_name;
 use crate::state::{Occupant, RoomInfo, RoomView};
 

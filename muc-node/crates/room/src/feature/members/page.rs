@@ -10,7 +10,7 @@ use warren_xmpp::{ChildRef, El, ns};
 
 use super::absent::{Absent, name_of};
 use crate::feature::{admin, hats};
-use crate::federation::listings::Listings;
+use crate::federation::presence::Listings;
 use crate::search::fold_name;
 use crate::state::{Occupant, RoomView};
 

@@ -7,18 +7,15 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::records::Record;
 use warren_federation::sharing::copy::with_parents;
-use warren_federation::site::is_gone;
-use warren_federation::wire;
 use warren_federation::wire::conversation::{Delivery, Offer};
+use warren_federation::{Record, is_gone, wire};
 use warren_model::recovery::{MAX_DURATION, RoomProgress};
 use warren_model::{Affiliation, PeerConfig, RoomInstance, RoomRows, UnixMs, Vouch};
 use warren_xmpp::El;
 
 use super::gate::Verdict;
-use super::{Conversation, CopyState, route};
-use crate::federation::Federation;
+use super::{Conversation, ConversationState, CopyState, route};
 use crate::federation::recovery::Gate;
 use crate::io::Site;
 use crate::recovery_call::{Call, Holding};
@@ -142,7 +139,7 @@ pub(in crate::federation) fn holding(rows: &RoomRows, site: &Site, asker: &str) 
     Some(Holding { room: state.sides[side].room.clone()?, details: state.offer(side, members, rows.room.instance) })
 }
 
-impl Federation<'_> {
+impl Conversation<'_> {
     /// The element from which `peer` creates its copy, or creates it again.
     pub(in crate::federation) fn conversation_offer(&self, peer: &BareJid) -> Option<El> {
         let state = &self.room.federation.conversation.as_ref()?.state;
@@ -152,7 +149,7 @@ impl Federation<'_> {
     /// Tells a connected neighbour the ends, if no join or request to join does.
     pub(super) fn announce_ends(&mut self, peer: &BareJid) {
         if let Some(offer) = self.conversation_offer(peer) {
-            self.sender().send_control(peer, wire::control_element().child(offer));
+            self.room.sender().send_control(peer, wire::control_element().child(offer));
         }
     }
 
@@ -167,7 +164,8 @@ impl Federation<'_> {
 
     /// Holds a returning copy back until a recovery starts. Ends it if none does, or if its user writes first.
     pub(super) fn await_recovery(&mut self) {
-        let Some(Conversation { state, must_ask_return, .. }) = self.room.federation.conversation.as_deref_mut() else {
+        let Some(ConversationState { state, must_ask_return, .. }) = self.room.federation.conversation.as_deref_mut()
+        else {
             return;
         };
         let Some(returned_at) = state.returned_at else { return };
@@ -203,7 +201,7 @@ impl Federation<'_> {
                 && self.policy().is_allowed_peer(&peer)
             {
                 let closed = Delivery { is_closed: true, ..Delivery::default() };
-                self.sender().send_control(&peer, wire::control_element().child(closed.to_element()));
+                self.room.sender().send_control(&peer, wire::control_element().child(closed.to_element()));
             }
         }
     }

@@ -9,12 +9,12 @@ use warren_federation::wire::{self, Fmuc};
 use warren_model::{LogKind, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, IqType, Kind, Stanza, StanzaWriter, ns};
 
+use super::Conversation;
 use crate::feature::blocking::blocks;
 use crate::feature::conversation::bare_retraction;
 use crate::feature::message::sanitize_message;
 use crate::feature::subject_only;
 use crate::feature::transient::is_transient_message;
-use crate::federation::Federation;
 
 /// The limit on the waiting stanzas. Dropping further ones causes a resync.
 const MAX_WAITING_BYTES: usize = 1 << 20;
@@ -146,7 +146,7 @@ fn is_sequenced(stanza: &Stanza) -> bool {
     Fmuc::read(&stanza.content).is_some_and(|fmuc| fmuc.id.is_some())
 }
 
-impl Federation<'_> {
+impl Conversation<'_> {
     /// Sends the next question to the local member's account, or repeats an unanswered one.
     pub(super) fn ask_account(&mut self) {
         let must_forget = self.account_must_forget_member();

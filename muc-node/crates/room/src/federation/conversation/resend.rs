@@ -10,10 +10,9 @@ use jid::{BareJid, Jid};
 use warren_model::{Query, QueryResult, Seq};
 use warren_xmpp::{Content, El, Head, IqType, MessageType, Stanza, StanzaWriter, ns};
 
-use super::ENDED;
 use super::gate::{ACCOUNT_TIMEOUT, Verdict};
+use super::{Conversation, ENDED};
 use crate::feature::retract;
-use crate::federation::Federation;
 use crate::io::ReadId;
 use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::Payload;
@@ -51,7 +50,7 @@ pub(super) struct Attempt {
     pub deadline: Duration,
 }
 
-impl Federation<'_> {
+impl Conversation<'_> {
     pub(super) fn continue_resending(&mut self) {
         let Some(conversation) = &mut self.room.federation.conversation else { return };
         conversation.resending.take_if(|attempt| attempt.deadline <= self.now.mono);

@@ -2,14 +2,13 @@
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::files::suppliers::FileAccess;
-use warren_federation::records::Record;
+use warren_federation::Record;
+use warren_federation::files::FileAccess;
 use warren_model::files::FileRow;
 use warren_model::{Direction, PeeringState, Seq};
 
 use super::Transfers;
-use crate::federation::admission;
-use crate::federation::feature::PeerFeature;
+use crate::federation::{PeerFeature, presence};
 
 /// What the syncs with a site have established. It is stored, because transfers continue while the peering is idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -98,7 +97,7 @@ impl PeerFeature<'_, Transfers> {
         let is_downstream = || {
             (state.is_peer(peer) || grant.is_for_recovery || policy.is_reserve(peer))
                 && policy.allows_downlink_from(peer)
-                && admission::admits_any_user_of(self.room.info, self.room.affiliations, peer)
+                && presence::admits_any_user_of(self.room.info, self.room.affiliations, peer)
         };
         let is_allowed = self.room.info.site().files.is_some() && policy.is_allowed_peer(peer);
         let is_shared = policy.is_uplink_candidate(peer) || is_downstream() || state.shares_history_with(peer);

@@ -4,18 +4,15 @@ use std::time::Duration;
 
 use jid::BareJid;
 use sha2::{Digest, Sha256};
-use warren_federation::files::download::{self, Step};
-use warren_federation::files::failure::TransferFailure;
-use warren_federation::files::pace::Pace;
-use warren_federation::files::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
-use warren_federation::files::suppliers::FileAccess;
-use warren_federation::files::window::{Wanted, Window};
+use warren_federation::files::{
+    Absence, Demand, FileAccess, Get, Lane, Limits, Pace, Request, Response, Signal, Step, TransferFailure, Wanted,
+    Window,
+};
 use warren_model::fault::injected;
 use warren_model::files::{FileId, Manifest, Variant};
 
 use super::Transfers;
-use crate::federation::feature::PeerFeature;
-use crate::federation::state::Peering;
+use crate::federation::{PeerFeature, Peering};
 
 const MAX_CORRUPT_TRANSFERS: u32 = 2;
 
@@ -51,10 +48,9 @@ impl PeerFeature<'_, Transfers> {
         }
         let download = self.state.pending.downloads.get(&id)?;
         let supplier = self.suppliers().supplier_of(download);
-        match download.next_step(download::Limits::for_peer(
-            self.room.info.site(),
-            supplier.as_ref().unwrap_or(&download.source),
-        )?) {
+        match download
+            .next_step(Limits::for_peer(self.room.info.site(), supplier.as_ref().unwrap_or(&download.source))?)
+        {
             Step::End(state) => self.end_download(id, state),
             Step::Fail(failure) => self.fail_download(id, failure),
             _ if supplier.is_none() => self.end_round(id),

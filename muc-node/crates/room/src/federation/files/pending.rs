@@ -4,17 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::files::download::{self, Download};
-use warren_federation::files::failure::TransferFailure;
-use warren_federation::files::signal::{Demand, Lane};
-use warren_federation::files::window;
-use warren_federation::health::PeeringEvent;
+use warren_federation::PeeringEvent;
+use warren_federation::files::{Demand, Download, Lane, Limits, TransferFailure, Window};
 use warren_model::Seq;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState, Variant};
 
 use super::{Purpose, Transfers};
 use crate::command::{Error, Impact};
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 use crate::io::{Effect, ReadId};
 
 /// The room lists no further files while it has this many in memory.
@@ -184,7 +181,7 @@ impl PeerFeature<'_, Transfers> {
 
     fn is_stalled(&self, download: &Download) -> bool {
         let windows = &self.state.windows;
-        let is_silent = |lane| windows.get(&(download.supplier.clone(), lane)).is_some_and(window::Window::is_silent);
+        let is_silent = |lane| windows.get(&(download.supplier.clone(), lane)).is_some_and(Window::is_silent);
         download.is_polling
             || download.retry_at.is_some()
             || self.suppliers().supplier_of(download).is_none()
@@ -233,7 +230,7 @@ impl PeerFeature<'_, Transfers> {
     }
 
     pub(super) fn reserve_variant(&mut self, peer: &BareJid, id: FileId, variant: Variant) {
-        let Some(limits) = download::Limits::for_peer(self.room.info.site(), peer) else { return };
+        let Some(limits) = Limits::for_peer(self.room.info.site(), peer) else { return };
         let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
         download.reserve(variant, limits.quota, self.outbox);
         let read = self.check_file(id);

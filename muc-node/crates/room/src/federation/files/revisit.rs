@@ -5,15 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::files::download::Download;
-use warren_federation::files::signal::{Demand, Lane, Signal};
-use warren_federation::files::suppliers::FileAccess;
-use warren_federation::versioned::Retry;
+use warren_federation::Retry;
+use warren_federation::files::{Demand, Download, FileAccess, Lane, Signal};
 use warren_model::Seq;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState};
 
 use super::{Purpose, Transfers};
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 
 /// The number of log positions whose files one read returns.
 const SCAN_POSITIONS: u64 = 4096;

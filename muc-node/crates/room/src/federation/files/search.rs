@@ -1,14 +1,12 @@
 //! Runs the rounds of the search for a file. [`Suppliers`] chooses the peer to ask, and judges each round.
 
 use jid::BareJid;
-use warren_federation::files::failure::TransferFailure;
-use warren_federation::files::suppliers::{NextRound, Suppliers};
+use warren_federation::files::{NextRound, Suppliers, TransferFailure};
 use warren_model::files::{FileId, FileState};
 use warren_model::{Query, QueryResult, Seq};
 
 use super::{Purpose, Read, Transfers};
-use crate::federation::feature::PeerFeature;
-use crate::federation::state::PeerParts;
+use crate::federation::{PeerFeature, PeerParts};
 use crate::payload::Payload;
 use crate::reader::Reader;
 

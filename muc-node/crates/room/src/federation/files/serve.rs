@@ -3,12 +3,11 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use jid::BareJid;
-use warren_federation::files::signal::{Absence, Demand, Get, Lane, Request, Response, Signal};
-use warren_federation::files::suppliers::FileAccess;
+use warren_federation::files::{Absence, Demand, FileAccess, Get, Lane, Request, Response, Signal};
 use warren_model::files::{FileId, FileQuery, FileRow, FileState};
 
 use super::{Purpose, Transfers};
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 use crate::io::ReadId;
 
 /// Further requests are dropped, and the peer recovers as from a loss.

@@ -4,26 +4,25 @@ use std::sync::Arc;
 
 use jid::{BareJid, Jid, ResourcePart};
 use serde_bytes::ByteBuf;
-use warren_federation::archive::index::{Range, State, key_of};
-use warren_federation::archive::signal::{Archived, MAX_ID_BYTES};
-use warren_federation::clock::origin_time;
+use warren_federation::archive::{Archived, MAX_ID_BYTES, Range, State, key_of};
 use warren_federation::ids::{may_be_issued_by, short_form};
-use warren_federation::records::Record;
 use warren_federation::wire::Privileges;
+use warren_federation::{Record, origin_time};
 use warren_model::archive_order::Run;
 use warren_model::fault::injected;
 use warren_model::{LogKind, LogRow, RemoteModeration, Role, Row, Seq, UnixMs};
 use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Content, El, ns};
 
+use super::Recovery;
 use super::pull::Pull;
 use super::session::Session;
 use crate::feature::blocking::blocks;
 use crate::feature::message::{self, sanitize_message};
 use crate::feature::moderate::{Moderation, moderation_notice};
 use crate::feature::{MAX_REASON_CHARS, retract, subject_only};
-use crate::federation::attachments::FileSource;
-use crate::federation::{Federation, admission, nicks};
+use crate::federation::presence;
+use crate::federation::sequence::FileSource;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, Entry};
 
@@ -35,7 +34,7 @@ enum Omission {
     Invalid,
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     /// Logs a page in one transaction.
     pub(super) fn accept_archive_page(
         &mut self,
@@ -122,7 +121,7 @@ impl Federation<'_> {
         if !self.is_trusted_source(source) {
             self.check_untrusted(source, entry)?;
         } else if entry.by == *info.jid()
-            && let Some(nick) = nicks::without_alias(&entry.nick, info.jid().domain().as_str())
+            && let Some(nick) = presence::without_alias(&entry.nick, info.jid().domain().as_str())
             && !crate::notice::is_reserved_nick(info, nick)
         {
             entry.nick = nick.into();
@@ -153,7 +152,7 @@ impl Federation<'_> {
     fn check_untrusted(&self, source: &BareJid, entry: &mut Archived) -> Result<(), Omission> {
         let author = entry.author.as_ref();
         let privileges =
-            admission::remote_privileges(self.room.view(), source, author.unwrap_or(source), Privileges::default());
+            presence::remote_privileges(self.room.view(), source, author.unwrap_or(source), Privileges::default());
         let is_speech = entry.state == State::Intact && (entry.subject || !entry.nick.is_empty());
         if !self.topology().source_speaks_for(source, &entry.by, author)
             || is_speech && !privileges.is_ok_and(|it| it.role >= Role::Participant)
@@ -163,7 +162,7 @@ impl Federation<'_> {
         let is_holder =
             self.room.occupants.get(&entry.nick).is_some_and(|it| Some(it.bare()) == author.map(Jid::to_bare));
         if !is_holder && let Ok(nick) = ResourcePart::new(&entry.nick).map(std::borrow::Cow::into_owned) {
-            entry.nick = Box::from(&*nicks::local_nick_for(self.room.view(), source, author, &nick));
+            entry.nick = Box::from(&*presence::local_nick_for(self.room.view(), source, author, &nick));
         }
         Ok(())
     }
@@ -219,8 +218,8 @@ impl Federation<'_> {
         self.place_recovered(&logged);
         self.room.peer_features.status.on_logged(&logged);
         if has_files && !injected(self.room.hooks.faults().files_not_recovered) {
-            self.files().grant_for_recovery(source, logged.row.seq);
-            self.attach_files(&logged, content, &file_source);
+            self.room.files().grant_for_recovery(source, logged.row.seq);
+            self.room.sequence().attach_files(&logged, content, &file_source);
         }
         let target = retract::target(content).and_then(|id| self.archive_index().get(key_of(&id, &entry.by)));
         if entry.state == State::Removed {
@@ -273,7 +272,7 @@ impl Federation<'_> {
         self.room.log.rewrite(row, &mut self.room.outbox);
         retract::remember_removal(self.room, logged);
         retract::repeat_lookups(self.room);
-        self.sender().recall(logged);
+        self.room.sender().sequence().recall(logged);
         self.note_recovered(source, logged.row.sent_at, 0);
         if is_subject {
             self.show_recovered_subject();

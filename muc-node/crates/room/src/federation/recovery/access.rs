@@ -2,14 +2,12 @@
 //! may supply.
 
 use jid::{BareJid, Jid};
-use warren_federation::archive::index::{Item, Point, site_hash};
+use warren_federation::archive::{Item, Point, site_hash};
 use warren_model::{LogKind, PeeringState, Seq, UnixMs};
 
-use super::Gate;
-use crate::federation::lineage::{Admission, PastAdmission};
-use crate::federation::state::Peering;
-use crate::federation::topology::Topology;
-use crate::federation::{Federation, admission};
+use super::{Gate, Recovery};
+use crate::federation::repair::{Admission, PastAdmission};
+use crate::federation::{Peering, Topology, presence};
 
 const MAX_PROOFS: usize = 4;
 
@@ -66,7 +64,7 @@ impl Topology<'_> {
     }
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     /// Whether a sync is about to deliver messages, which the occupants should get as usual.
     pub(super) fn expects_sync_with(&self, peer: &BareJid) -> bool {
         let state = self.room.federation.peering_state(peer);
@@ -81,14 +79,15 @@ impl Federation<'_> {
         let policy = self.policy();
         let may_join = policy.allows_downlink_from(peer)
             && (self.policy().is_standby_pair(peer)
-                || admission::admits_any_user_of(&self.room.info, &self.room.affiliations, peer));
-        let is_shared = may_join || policy.is_uplink_candidate(peer) || self.shares_ended_conversation(peer);
-        if !policy.is_allowed_peer(peer) || !is_shared {
+                || presence::admits_any_user_of(&self.room.info, &self.room.affiliations, peer));
+        let is_shared =
+            may_join || policy.is_uplink_candidate(peer) || self.room.conversation().shares_ended_conversation(peer);
+        if !self.policy().is_allowed_peer(peer) || !is_shared {
             Gate::Closed("the room is not shared with this site")
-        } else if self.room.delivery.is_syncing(peer) || self.offers().require_offer(peer).is_some() {
+        } else if self.room.delivery.is_syncing(peer) || self.room.offers().require_offer(peer).is_some() {
             Gate::Wait
         } else {
-            self.record_shared_history(peer);
+            self.room.conversation().record_shared_history(peer);
             Gate::Open
         }
     }
@@ -142,7 +141,7 @@ impl Federation<'_> {
         let proofs = &proofs[..proofs.len().min(MAX_PROOFS)];
         let older = self.archive_index().iter().take_while(|((time, _), _)| *time < admission.since());
         let proven = older
-            .filter(|(_, item)| (item.seq > admission.head || self.is_promoted()) && is_evidence(item, site))
+            .filter(|(_, item)| (item.seq > admission.head || self.topology().is_promoted()) && is_evidence(item, site))
             .find_map(|(point, item)| proofs.contains(&proof(*point)).then_some((point.0, item.seq)));
         if let Some((time, head)) = proven {
             let earlier = Admission { head, last_at: time, ..Admission::default() };

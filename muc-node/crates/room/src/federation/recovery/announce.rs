@@ -5,14 +5,12 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::archive::index::Range;
-use warren_federation::archive::signal::Signal;
-use warren_federation::records::Record;
-use warren_federation::versioned::Version;
+use warren_federation::archive::{Range, Signal};
+use warren_federation::{Record, Version};
 use warren_model::UnixMs;
 use warren_model::backoff::Backoff;
 
-use crate::federation::Federation;
+use super::Recovery;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// Sources that finish within this time of each other share an announcement.
@@ -68,7 +66,7 @@ impl Announcer {
     }
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     /// Records that an entry with this time was added or removed. `messages` is what the notice counts.
     pub(super) fn note_recovered(&mut self, source: &BareJid, time: UnixMs, messages: u64) {
         let batch = self.schedule_recovery_announcement(source);

@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
-use warren_federation::archive::index::{Key, key_of};
+use warren_federation::archive::{Key, key_of};
 use warren_model::{Epoch, RecordRow, Row, Seq};
 
-use crate::federation::Federation;
+use super::Recovery;
 use crate::state::Outbox;
 
 /// The keys of the records. They must never change.
@@ -75,7 +75,7 @@ impl RecoveredIds {
     }
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     /// Whether a message that arrives through a peering is already in the log as a recovered one.
     pub(in crate::federation) fn has_recovered(&self, id: &str, by: &BareJid) -> bool {
         let blocks = &self.room.federation.recovered.blocks;

@@ -4,14 +4,13 @@
 
 use std::time::Duration;
 
-use warren_federation::archive::index::{Index, Item, Phase, State, authored, key_of, site_hash};
+use warren_federation::archive::{Index, Item, Phase, State, authored, key_of, site_hash};
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, LogKind, Query, QueryResult, Seq, UnixMs};
 use warren_xmpp::{Content, ns};
 
-use super::Purpose;
+use super::{Purpose, Recovery};
 use crate::feature::retract;
-use crate::federation::Federation;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, RoomInfo};
 
@@ -53,7 +52,7 @@ fn add_to_index(index: &mut Index, logged: &DecodedRow, info: &RoomInfo) {
     index.add(row, key_of(&info.id_of(row), by), item, target.as_deref());
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     pub(super) fn archive_index(&self) -> &Index {
         &self.room.peer_features.recoveries.index
     }

@@ -7,8 +7,7 @@ use warren_model::archive_order::Segment;
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{LogKind, LogRow, Query, Row, Seq, UnixMs};
 
-use super::Purpose;
-use crate::federation::Federation;
+use super::{Purpose, Recovery};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, HISTORY_WINDOW};
 
@@ -25,7 +24,7 @@ pub(super) struct Maintenance {
     pub awaits_expiry: bool,
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     /// The time before which messages have expired.
     pub(super) fn archive_cutoff(&self) -> Option<UnixMs> {
         let info = &self.room.info;

@@ -5,19 +5,17 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::archive::allowance::Allowance;
-use warren_federation::archive::index::{Key, Range};
-use warren_federation::archive::signal::Signal;
-use warren_federation::records::Record;
-use warren_federation::versioned::Version;
+use warren_federation::archive::{Allowance, Key, Range, Signal};
+use warren_federation::{Record, Version};
 use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Query, Seq, UnixMs};
 
+use super::Recoveries;
 use super::session::Session;
-use super::{Gate, Purpose};
-use crate::federation::Federation;
+use super::{Gate, Purpose, Recovery};
 use crate::io::Effect;
+use crate::io::Site;
 use crate::recovery_call::Call;
 
 /// Further refused entries are only counted, and stay counted if another source supplies them.
@@ -136,14 +134,7 @@ impl Report {
     }
 }
 
-impl Federation<'_> {
-    /// Whether the site is recovering, and this room does not have the messages of `source` yet.
-    pub(in crate::federation) fn is_recovering_from(&self, source: &BareJid) -> bool {
-        let Some(recovery) = &self.room.info.site().recovery else { return false };
-        let report = self.room.peer_features.recoveries.pulls.get(source).and_then(|pull| pull.report.as_ref());
-        !report.is_some_and(|report| report.id == recovery.id && report.has_messages)
-    }
-
+impl Recovery<'_> {
     /// Fetches the messages that `source` has and this room lacks, while their peering is up.
     pub(in crate::federation) fn pull_archive(&mut self, source: &BareJid) {
         let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
@@ -180,7 +171,7 @@ impl Federation<'_> {
             pull.want(range);
             pull.save(source, &mut self.room.outbox);
             if self.policy().is_uplink_candidate(source) {
-                self.files().retry_lost_files();
+                self.room.files().retry_lost_files();
             }
         }
         self.send_recovery_signal(source, &Signal::Noted(version));
@@ -318,7 +309,7 @@ impl Federation<'_> {
             self.schedule_recovery_announcement(source);
         }
         if pull.is_called() && gate == Gate::Open && self.is_trusted_source(source) {
-            self.files().retry_lost_files_from(source);
+            self.room.files().retry_lost_files_from(source);
         }
         if let Some(report) = &mut pull.report {
             report.has_messages = true;
@@ -360,10 +351,11 @@ impl Federation<'_> {
 
     /// Reports the progress, and checks on the files. The site repeats its call until they are counted.
     fn report_recovery(&mut self, source: &BareJid) {
+        let unconfirmed_members = self.room.sharing().unconfirmed_members(source);
         let Some(Pull { report: Some(report), .. }) = self.room.peer_features.recoveries.pulls.get(source) else {
             return;
         };
-        let mut progress = report.progress(self.unconfirmed_members(source));
+        let mut progress = report.progress(unconfirmed_members);
         if progress.failure.is_none() && self.is_trusted_source(source) {
             let lost = self.room.peer_features.transfers.lost_after_retry();
             progress.is_done &= lost.is_some();
@@ -398,5 +390,14 @@ impl Federation<'_> {
         report.uncounted = (settled < last).then_some((settled, last));
         pull.save(source, &mut self.room.outbox);
         self.report_recovery(source);
+    }
+}
+
+impl Recoveries {
+    /// Whether the site is recovering, and this room does not have the messages of `source` yet.
+    pub(in crate::federation) fn is_recovering_from(&self, site: &Site, source: &BareJid) -> bool {
+        let Some(recovery) = &site.recovery else { return false };
+        let report = self.pulls.get(source).and_then(|pull| pull.report.as_ref());
+        !report.is_some_and(|report| report.id == recovery.id && report.has_messages)
     }
 }

@@ -4,15 +4,12 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::archive::compare::describe_range;
-use warren_federation::archive::index::{Key, State};
-use warren_federation::archive::signal::{Archived, MAX_KEYS, Request, Response, Signal};
+use warren_federation::archive::{Archived, Key, MAX_KEYS, Request, Response, Signal, State, describe_range};
 use warren_model::fault::injected;
 use warren_model::gcra::Rate;
 use warren_model::{LogKind, LogRow, Seq, UnixMs};
 
-use super::{Gate, Purpose};
-use crate::federation::Federation;
+use super::{Gate, Purpose, Recovery};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, RoomInfo};
 
@@ -49,7 +46,7 @@ struct Page {
     rewrites: u64,
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     pub(super) fn queue_archive_request(&mut self, peer: &BareJid, number: u64, request: Request) {
         let site: Box<str> = peer.domain().as_str().into();
         // The peer repeats a request that it still needs.
@@ -142,7 +139,7 @@ impl Federation<'_> {
                     return None;
                 }
                 if let Some(seq) = page.first_with_files {
-                    self.files().grant_for_recovery(peer, Seq(seq.0.saturating_sub(1)));
+                    self.room.files().grant_for_recovery(peer, Seq(seq.0.saturating_sub(1)));
                 }
                 Some(Response::Entries(page.handled, page.entries))
             }

@@ -4,16 +4,15 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::archive::compare::Comparison;
-use warren_federation::archive::index::{Key, MAX_ENTRIES, Range, State};
-use warren_federation::archive::signal::{Archived, Assembly, MAX_KEYS, Piece, Request, Response, Signal};
+use warren_federation::archive::{
+    Archived, Assembly, Comparison, Key, MAX_ENTRIES, MAX_KEYS, Piece, Range, Request, Response, Signal, State,
+};
 use warren_model::archive_order::Run;
 use warren_model::backoff::Backoff;
 use warren_model::{LogRow, Now, Seq, UnixMs};
 
-use super::Purpose;
 use super::pull::Pull;
-use crate::federation::Federation;
+use super::{Purpose, Recovery};
 use crate::state::DecodedRow;
 
 /// After this many attempts, the recovery proceeds without a peering, and a refusal is final.
@@ -80,7 +79,7 @@ impl Session {
     }
 }
 
-impl Federation<'_> {
+impl Recovery<'_> {
     /// Handles a response, and sends the request that is due. Returns true when the session has ended.
     pub(super) fn advance_session(&mut self, source: &BareJid, pull: &mut Pull, session: &mut Session) -> bool {
         let timers = self.policy().peer_timers(source);

@@ -8,17 +8,15 @@ use std::collections::BTreeMap;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
 use warren_federation::peering::Event;
-use warren_federation::reason::Loss;
-use warren_federation::sharing::delegation::Delegation;
-use warren_federation::sharing::signal::{element, id_of};
-use warren_federation::versioned::Version;
+use warren_federation::sharing::{Delegation, element, id_of};
+use warren_federation::{Loss, Version};
 use warren_model::fault::injected;
 use warren_model::{Affiliation, AffiliationRow, PeeringState};
 use warren_xmpp::El;
 
+use super::Sharing;
 use super::offers::Offers;
-use crate::federation::Federation;
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 
 /// The hash of an entry's address. Records thus keep no address of an erased user.
 pub(super) type Key = u64;
@@ -66,7 +64,7 @@ impl Access {
     }
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     /// Whether this room may handle a message from `peer` that requires this version of the offer.
     pub(super) fn admits_message_of(&mut self, peer: &BareJid, required: Version) -> bool {
         let shares = self.room.info.shares();
@@ -79,7 +77,7 @@ impl Federation<'_> {
             return true;
         }
         if matches!(self.room.federation.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up)) {
-            self.drive_peering(peer, Event::Lost(Loss::Gap));
+            self.room.joins().drive_peering(peer, Event::Lost(Loss::Gap));
         }
         false
     }

@@ -6,21 +6,18 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::records::Record;
-use warren_federation::sharing::copy;
-use warren_federation::sharing::shares::CopyKind;
-use warren_federation::sharing::snapshot::{Entry, Notes, Snapshot, serialised_settings};
-use warren_federation::versioned::Version;
+use warren_federation::sharing::{CopyKind, Entry, Notes, Snapshot, copy, serialised_settings};
+use warren_federation::{Record, Version};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::recovery::Recovery;
 use warren_model::{Affiliation, PeerConfig, RoomConfig};
 
+use super::Sharing;
 use super::access::{EVERYBODY, Key, key_of};
 use super::invitations::next_site;
 use super::state_recovery::{CopyReport, Mismatch};
 use crate::feature::config;
-use crate::federation::Federation;
 
 /// The maximum number of changes whose time a room remembers.
 const MAX_CHANGES: usize = 1024;
@@ -53,7 +50,7 @@ impl Journal {
     }
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     pub(crate) fn note_affiliation_change(&mut self, user: &BareJid) {
         self.note_change(key_of(user));
     }

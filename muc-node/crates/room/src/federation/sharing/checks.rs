@@ -1,12 +1,10 @@
 //! Asks a site whether it still has the copy that it has confirmed.
 
 use jid::BareJid;
-use warren_federation::sharing::copy;
-use warren_federation::sharing::shares::CopyKind;
-use warren_federation::sharing::signal::element;
+use warren_federation::sharing::{CopyKind, copy, element};
 
 use super::offers::{Offer, Offers};
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 
 impl PeerFeature<'_, Offers> {
     pub(super) fn send_due_checks(&mut self) {

@@ -1,15 +1,13 @@
 //! Derives a hub's [`Delegation`] to its standby, and enforces it there.
 
 use jid::BareJid;
-use warren_federation::sharing::copy;
-use warren_federation::sharing::delegation::{Delegation, SiteTerms};
-use warren_federation::sharing::shares::CopyKind;
+use warren_federation::sharing::{CopyKind, Delegation, SiteTerms, copy};
 use warren_model::Affiliation;
 
+use super::Sharing;
 use super::offers::{Offer, Offers};
 use crate::feature::leave;
-use crate::federation::Federation;
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 use crate::payload::{Cause, Leave};
 
 impl PeerFeature<'_, Offers> {
@@ -43,7 +41,7 @@ impl PeerFeature<'_, Offers> {
     }
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     /// Stores the delegation of an offer, before its other terms are applied.
     pub(super) fn store_delegation(&mut self, delegation: Option<&Delegation>, is_new_session: bool) {
         let known = self.room.info.shares().delegation();
@@ -68,7 +66,7 @@ impl Federation<'_> {
         if self.room.info.shares().delegation().is_none() {
             return;
         }
-        self.recheck_remote_occupants();
+        self.room.presence().recheck_remote_occupants();
         let room = &*self.room;
         let excluded =
             room.occupants.local().filter(|it| room.affiliation(&it.sessions[0].jid.to_bare()) == Affiliation::Outcast);

@@ -6,14 +6,14 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
+use warren_federation::Version;
 use warren_federation::peering::Event;
 use warren_federation::sharing::copy::{kind_at, on_demand_upstream};
-use warren_federation::sharing::shares::{CopyKind, Detachment, LocalAccess, Source};
-use warren_federation::sharing::signal::{
-    self, Header, Objection, Signal, Withdrawal, element, id_of, presence, version_of,
-};
 use warren_federation::sharing::terms::Assembly;
-use warren_federation::versioned::Version;
+use warren_federation::sharing::{
+    self, CopyKind, Detachment, Header, LocalAccess, Objection, Signal, Source, Withdrawal, element, id_of, presence,
+    version_of,
+};
 use warren_federation::wire::{self, Control, Fmuc};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
@@ -21,9 +21,10 @@ use warren_model::rows::Tombstone;
 use warren_model::{Affiliation, LogKind, PeeringState, RoomConfig, RoomInstance, Row};
 use warren_xmpp::{Condition, PresenceType, Stanza, StanzaError, ns};
 
+use super::Sharing;
 use super::offers::is_final;
 use crate::feature::{config, destroy};
-use crate::federation::{Federation, conversation};
+use crate::federation::conversation;
 use crate::io::{Deletion, Site};
 use crate::notice::{self, NoticeKind};
 use crate::state::DecodedRow;
@@ -54,10 +55,10 @@ pub fn response_from_tombstone(tombstone: &Tombstone, stanza: &Stanza, site: &Si
     Some(presence(&tombstone.jid, &peer, Some(&id_of(version)), wire::control_element().child(response)))
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     pub(super) fn handle_withdrawal(&mut self, peer: &BareJid, id: Option<&str>, header: &Header, kind: Withdrawal) {
         let Some(source) = self.room.info.shares().source.clone().filter(|source| source.room == *peer) else {
-            return self.offers().send_signal(peer, id, signal::accepted());
+            return self.room.offers().send_signal(peer, id, sharing::accepted());
         };
         if self.informs_recovering_source(peer, id, header) {
             return;
@@ -71,7 +72,7 @@ impl Federation<'_> {
         if is_outdated && kind != Withdrawal::Destroyed {
             return self.object(peer, is_same_room.then_some(&BTreeMap::new()));
         }
-        self.offers().send_signal(peer, id, signal::accepted());
+        self.room.offers().send_signal(peer, id, sharing::accepted());
         // Release 0.2.0 omits the id if the room is being destroyed, but also if it has forgotten the copy.
         let is_forgotten = id.is_none() && !self.room.federation.is_up(peer);
         if is_outdated || !is_same_room || is_forgotten {
@@ -102,7 +103,7 @@ impl Federation<'_> {
         local.owners.bookmark = None;
         let access = if local.members_only { LocalAccess::Members } else { LocalAccess::Open };
         config::change(self.room, local);
-        self.close_peering(source);
+        self.room.joins().close_peering(source);
         self.change_source(|source| {
             source.is_withdrawn = true;
             source.local_access = Some(access);
@@ -149,7 +150,7 @@ impl Federation<'_> {
         }
         self.set_detachment(Some(cause));
         // The idle peering retains the backlog.
-        self.drive_peering(&room, Event::Left);
+        self.room.joins().drive_peering(&room, Event::Left);
     }
 
     /// Stores whether the copy is detached, and tells its users of a change.

@@ -4,22 +4,19 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::health::PeeringEvent;
 use warren_federation::peering::Event;
-use warren_federation::reason::JoinRefusal;
 use warren_federation::sharing::copy::{authorize, initial_config, is_offer, on_demand_upstream};
-use warren_federation::sharing::shares::{CopyKind, Detachment, Source};
-use warren_federation::sharing::signal::{self, Objection, Part, element, id_of, version_of};
-use warren_federation::sharing::snapshot::Notes;
 use warren_federation::sharing::terms::Assembly;
-use warren_federation::wire;
+use warren_federation::sharing::{
+    self, CopyKind, Detachment, Notes, Objection, Part, Source, element, id_of, version_of,
+};
+use warren_federation::{JoinRefusal, PeeringEvent, wire};
 use warren_model::{Affiliation, AffiliationRow, PeeringState};
 use warren_xmpp::{Condition, El, ErrorType, Stanza, ns};
 
-use super::all_sites;
+use super::{Sharing, move_to_hub};
 use crate::feature::{affiliation, config};
-use crate::federation::topology::Topology;
-use crate::federation::{Federation, holding};
+use crate::federation::{Topology, recovery};
 use crate::io::Effect;
 
 const NAME_IN_USE: &str = "another room already has this name; destroy it, or rename one of the two";
@@ -31,16 +28,16 @@ const RESTRICTED: &str = "the withdrawn copy is restricted to fewer people than 
 
 /// Tells `source` that this site has none of its offers for `copy`.
 pub(in crate::federation) fn report_of_absence(copy: &BareJid, source: &BareJid) -> Bytes {
-    signal::presence(copy, source, None, wire::control_element().child(signal::accepted()))
+    sharing::presence(copy, source, None, wire::control_element().child(sharing::accepted()))
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     /// Gives a new room the role that follows from the stanza that has created it. An offer makes it a copy.
     pub(crate) fn start_copy(&mut self, stanza: &Stanza) {
-        if holding::recreator(stanza, self.room.info.site()).is_some() {
+        if recovery::recreator(stanza, self.room.info.site()).is_some() {
             return self.store_identity(|identity| identity.is_recreated = true);
         }
-        if all_sites::is_move_request(stanza)
+        if move_to_hub::is_move_request(stanza)
             && let Some(from) = &stanza.head.from
         {
             return self.start_hosting(from.to_bare());
@@ -87,7 +84,7 @@ impl Federation<'_> {
                 return Err("it manages its own copy, so a user of that site has to send the invitation");
             }
             if part.is_last {
-                self.offers().send_signal(peer, Some(id), signal::accepted());
+                self.room.offers().send_signal(peer, Some(id), sharing::accepted());
             }
             return Ok(());
         }
@@ -166,9 +163,9 @@ impl Federation<'_> {
             source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(old.last_invitation, u64::max);
         });
         self.room.federation.sharing.has_heard_source = true;
-        self.offers().send_signal(peer, Some(id), signal::accepted());
+        self.room.offers().send_signal(peer, Some(id), sharing::accepted());
         if part.is_incomplete {
-            self.offers().keep_copies();
+            self.room.offers().keep_copies();
             self.room.federation.sharing.invalidate();
         }
         self.store_delegation(offer.delegation.as_ref(), is_new_session);
@@ -183,14 +180,14 @@ impl Federation<'_> {
             self.remove_entries(|row| !row.managed && row.value >= Affiliation::Member);
         }
         self.set_detachment(part.is_detached.then_some(Detachment::Upstream));
-        self.apply_policy();
+        self.room.federation().apply_policy();
         for invitation in offer.invitations.into_iter().filter(|invitation| invitation.serial > old.last_invitation) {
             self.pass_on_invitation(peer, invitation);
         }
         if old.room != *peer || is_new_hub {
             // Either room may have messages that the old hub had not passed on.
-            self.pull_archive(peer);
-            self.announce_archive();
+            self.room.recovery().pull_archive(peer);
+            self.room.recovery().announce_archive();
         }
         let state = self.room.federation.peering_state(peer);
         let is_one_sided = part.needs_join && state == Some(PeeringState::Up);
@@ -200,16 +197,16 @@ impl Federation<'_> {
             || is_ignored
             || matches!(state, Some(PeeringState::Rejected | PeeringState::Idle | PeeringState::Down))
         {
-            self.drive_peering(peer, Event::RejoinRequested);
+            self.room.joins().drive_peering(peer, Event::RejoinRequested);
         } else {
-            self.probe_after_offer(peer);
+            self.room.joins().probe_after_offer(peer);
         }
     }
 
     /// Deletes the peering with a relay that `new` replaces, so that the next join states which messages the copy has.
     fn leave_lost_relay(&mut self, old: &BareJid, new: &BareJid) {
-        self.close_peering(old);
-        self.close_peering(new);
+        self.room.joins().close_peering(old);
+        self.room.joins().close_peering(new);
         if old == new {
             // The relay may have confirmed the latest messages without passing them on.
             let history = self.room.log.position_before_history(&self.room.info, self.now);
@@ -222,7 +219,7 @@ impl Federation<'_> {
         let Some(source) = &self.room.info.shares().source else { return };
         let id = id_of(source.version());
         let objection = offered.map_or_else(Objection::default, |offered| self.objection_to(offered));
-        self.offers().send_signal(peer, Some(&id), objection.to_element());
+        self.room.offers().send_signal(peer, Some(&id), objection.to_element());
     }
 
     fn apply_offer(&mut self, source: &BareJid, kind: CopyKind, offer: &Assembly) {
@@ -282,7 +279,7 @@ impl Federation<'_> {
     /// Tells `peer` which of its offers this room has.
     pub(super) fn report_stored_offer(&mut self, peer: &BareJid) {
         let id = self.topology().stored_offer(peer).map(str::to_owned);
-        self.offers().send_signal(peer, id.as_deref(), signal::accepted());
+        self.room.offers().send_signal(peer, id.as_deref(), sharing::accepted());
     }
 }
 

@@ -2,16 +2,15 @@
 //! `muc-node restore` has written.
 
 use jid::BareJid;
-use warren_federation::sharing::copy;
-use warren_federation::sharing::shares::{CopyKind, Detachment, Source};
-use warren_federation::sharing::signal::Header;
-use warren_federation::site::is_gone;
+use warren_federation::is_gone;
+use warren_federation::sharing::{CopyKind, Detachment, Header, Source, copy};
 use warren_model::{PeerConfig, RoomConfig};
 
-use crate::federation::Federation;
-use crate::federation::holding::is_on_former_hub;
+use super::Sharing;
+use crate::federation::Topology;
+use crate::federation::recovery::is_on_former_hub;
 
-impl Federation<'_> {
+impl Sharing<'_> {
     /// Applies `recover --former-hub`.
     pub(super) fn maintain_hub_change(&mut self) {
         let recovery = self.room.info.site().recovery.clone();
@@ -34,11 +33,6 @@ impl Federation<'_> {
             let report = self.adopt_snapshot(&room, &snapshot, recovery);
             self.store_copy_report(&room, report);
         }
-    }
-
-    /// Whether the room was a copy until this site recently became the hub.
-    pub(in crate::federation) fn is_promoted(&self) -> bool {
-        self.room.info.is_declared() && self.room.federation.sharing.saved.is_some()
     }
 
     fn followed_source(&self) -> Option<&Source> {
@@ -74,7 +68,7 @@ impl Federation<'_> {
     fn move_to_hub(&mut self, new_hub: BareJid) {
         let Some(old) = self.followed_source().map(|source| source.room.clone()) else { return };
         self.detach(Detachment::Lost);
-        self.close_peering(&old);
+        self.room.joins().close_peering(&old);
         self.room.federation.sharing.probes.stop();
         self.change_source(|source| {
             source.former = Some(old);
@@ -105,5 +99,12 @@ impl Federation<'_> {
             && *info.config() == RoomConfig::placeholder(info.config().retention)
             && (copy::kind_at(info.jid(), info.site()) == CopyKind::Invited
                 || exporters.all(|room| room.node() == source.node()))
+    }
+}
+
+impl Topology<'_> {
+    /// Whether the room was a copy until this site recently became the hub.
+    pub(in crate::federation) fn is_promoted(self) -> bool {
+        self.info.is_declared() && self.state.sharing.saved.is_some()
     }
 }

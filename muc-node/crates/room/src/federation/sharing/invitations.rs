@@ -4,19 +4,17 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
-use warren_federation::sharing::copy;
-use warren_federation::sharing::shares::CopyKind;
-use warren_federation::sharing::signal::{MAX_REASON_CHARS, element, truncate};
 use warren_federation::sharing::terms::{Invitation, MAX_INVITATIONS};
+use warren_federation::sharing::{CopyKind, MAX_REASON_CHARS, copy, element, truncate};
 use warren_model::peer::route_to;
 use warren_model::people::Lookup;
 use warren_model::{Affiliation, PeerConfig, Vouch};
 use warren_xmpp::{Content, El};
 
-use super::all_sites;
+use super::Sharing;
+use super::all_sites::IS_MOVING;
 use crate::feature::{affiliation, config, invite};
-use crate::federation::Federation;
-use crate::federation::topology::Topology;
+use crate::federation::Topology;
 use crate::io::Site;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
@@ -36,7 +34,7 @@ fn is_reported_missing(site: &Site, peer: &BareJid, user: &BareJid) -> bool {
         && site.people.person(user) == Lookup::Missing
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     /// The copy that carries a local user's invitation, or `None` if the room sends it straight to the invitee. The
     /// error is the text for the inviter.
     pub(crate) fn route_invitation(&self, from: &Jid, to: &BareJid) -> Result<Option<BareJid>, String> {
@@ -156,7 +154,7 @@ impl Federation<'_> {
         let timers = self.policy().peer_timers(&source.room);
         if self.room.federation.sharing.reports.poll(timers, self.now.mono) {
             for (invitee, reason) in &source.undelivered {
-                self.offers().send_signal(
+                self.room.offers().send_signal(
                     &source.room,
                     None,
                     element("undelivered").attr("jid", invitee.as_str()).text(reason),
@@ -172,7 +170,7 @@ impl Federation<'_> {
             offer.store(copy, &mut self.room.outbox);
             self.fail_invitation(invitee, reason.to_owned());
         }
-        self.offers().send_signal(copy, None, element("noted").attr("jid", invitee.as_str()));
+        self.room.offers().send_signal(copy, None, element("noted").attr("jid", invitee.as_str()));
     }
 
     pub(super) fn handle_noted(&mut self, peer: &BareJid, invitee: &BareJid) {
@@ -246,7 +244,7 @@ impl Topology<'_> {
             return Err("a room with a password cannot be shared with another site".to_owned());
         }
         if info.policy().destination().is_some() {
-            return Err(all_sites::IS_MOVING.to_owned());
+            return Err(IS_MOVING.to_owned());
         }
         if peer.suspended {
             return Err(format!("the administrator of {here} has suspended the link to {there}"));

@@ -1,39 +1,27 @@
-//! The offering side. A room derives what each site should have from its own state, and publishes that as versioned
-//! state.
+//! The stored offer for each site, which the room repeats until that site has confirmed it.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use warren_federation::health::PeeringEvent;
-use warren_federation::reason::JoinRefusal;
-use warren_federation::records::Record;
-use warren_federation::sharing::copy;
-use warren_federation::sharing::delegation::Delegation;
-use warren_federation::sharing::shares::{CopyKind, Source};
-use warren_federation::sharing::signal::{
-    Header, MAX_REASON_CHARS, Withdrawal, element, id_of, presence, truncate, version_of,
+use warren_federation::sharing::terms::{self, Invitation, MAX_INVITATIONS};
+use warren_federation::sharing::{
+    CopyKind, Header, MAX_REASON_CHARS, Source, Withdrawal, copy, element, id_of, presence, truncate, version_of,
 };
-use warren_federation::sharing::snapshot::Entry;
-use warren_federation::sharing::terms::{self, Invitation};
-use warren_federation::versioned::{Published, Report, Retry, Version};
-use warren_federation::wire;
-use warren_model::conversation::is_conversation;
-use warren_model::{Affiliation, AffiliationRow, Now, PeerConfig, PeeringState, RecordRow, RoomConfig};
+use warren_federation::{JoinRefusal, PeeringEvent, Published, Record, Report, Retry, Version, wire};
+use warren_model::{Affiliation, Now, PeeringState, RecordRow};
 use warren_xmpp::broadcast::PeerClass;
-use warren_xmpp::{Condition, El, ErrorType, Stanza, StanzaError};
+use warren_xmpp::{Condition, ErrorType, Stanza, StanzaError};
 
+use super::Sharing;
 use super::access::{Access, key_of};
-use super::invitations::next_site;
 use super::restore::Decisions;
 use super::restriction::Restricted;
 use super::state_recovery::StateRecovery;
-use crate::federation::Federation;
-use crate::federation::feature::{PeerEvent, PeerFeature};
-use crate::federation::topology::Topology;
+use crate::federation::{PeerEvent, PeerFeature};
 use crate::io::Effect;
 use crate::state::{Outbox, RoomInfo};
 
@@ -90,7 +78,7 @@ pub(super) struct Offer {
     digest: Box<str>,
     /// Mirrors `state` for nodes of release 0.2.0.
     is_confirmed: bool,
-    is_withdrawn: bool,
+    pub(super) is_withdrawn: bool,
     /// The copy may have members who were lost in a restore or became unroutable, so a withdrawal only detaches it.
     /// Offers carry this as `incomplete`, so that a relay also keeps the copies of those members.
     pub keeps_copy: bool,
@@ -106,7 +94,7 @@ pub(super) struct Offer {
     invitees: VecDeque<Box<str>>,
     /// The entries of the current version. `None` until the room has derived them after loading.
     #[serde(skip)]
-    access: Option<Access>,
+    pub(super) access: Option<Access>,
     /// The copy ignores outdated offers, so one may pass an earlier one on the link.
     #[serde(skip)]
     may_overtake: bool,
@@ -126,7 +114,7 @@ impl Offer {
     }
 
     /// Whether the site has confirmed a withdrawal.
-    pub(super) fn has_ended(&self) -> bool {
+    pub fn has_ended(&self) -> bool {
         self.is_withdrawn && self.state.is_acknowledged()
     }
 
@@ -158,7 +146,14 @@ impl Offer {
     }
 
     /// Gives changed terms a new version. Returns whether the record has changed.
-    fn update(&mut self, kind: CopyKind, digest: Box<str>, is_withdrawn: bool, access: Access, now: Now) -> bool {
+    pub(super) fn update(
+        &mut self,
+        kind: CopyKind,
+        digest: Box<str>,
+        is_withdrawn: bool,
+        access: Access,
+        now: Now,
+    ) -> bool {
         let version = self.state.version().next(now.wall);
         let is_first = self.state.version() == Version::NONE;
         // The entries may have changed in any way if the site's configuration did while the room was not loaded.
@@ -203,7 +198,7 @@ impl Offer {
     pub(super) fn invite(&mut self, invitation: Invitation, now: Now) {
         self.decisions.record(key_of(&invitation.to), self.state.version().next(now.wall));
         self.last_invitation = invitation.serial.max(self.last_invitation + 1);
-        if !self.take_invitee(&invitation.to) && self.invitees.len() == terms::MAX_INVITATIONS {
+        if !self.take_invitee(&invitation.to) && self.invitees.len() == MAX_INVITATIONS {
             self.invitees.pop_front();
         }
         self.invitees.push_back(invitee_hash(&invitation.to));
@@ -212,40 +207,7 @@ impl Offer {
     }
 }
 
-/// What a site should have.
-struct Terms<'a> {
-    /// The bans, and the members who are reached through the site.
-    entries: Vec<&'a AffiliationRow>,
-    is_members_only: bool,
-    withdrawal: Option<Withdrawal>,
-    delegation: Option<Delegation>,
-    /// Owners and admins may act from the copy.
-    grants_ranks: bool,
-}
-
-impl Terms<'_> {
-    fn items(&self, config: &RoomConfig) -> Vec<El> {
-        let settings = terms::settings_element(config, self.is_members_only);
-        let entries = self.entries.iter().map(|row| Entry::of(row, config).to_element(&row.jid));
-        let ranks = self.grants_ranks.then(|| El::new("remote-owners"));
-        std::iter::once(settings)
-            .chain(ranks)
-            .chain(entries)
-            .chain(self.delegation.iter().flat_map(Delegation::items))
-            .collect()
-    }
-}
-
-/// The result of comparing the room's state with one offer.
-struct Update {
-    digest: Box<str>,
-    access: Access,
-    is_withdrawn: bool,
-    /// The site no longer leads to somebody who is still a member.
-    has_lost_route: bool,
-}
-
-impl Federation<'_> {
+impl Sharing<'_> {
     /// Returns true if the error responds to an offer.
     pub(super) fn handle_error_from_copy(&mut self, copy: &BareJid, stanza: &Stanza) -> bool {
         let Some(offer) = self.room.peer_features.offers.by_copy.get_mut(copy) else { return false };
@@ -256,12 +218,12 @@ impl Federation<'_> {
         let version = offer.state.version();
         if stanza.head.id.as_deref().and_then(version_of) != Some(version) {
             if error.condition == Condition::ItemNotFound {
-                self.offers().handle_missing_copy(copy);
+                self.room.offers().handle_missing_copy(copy);
             }
             return false;
         }
         if offer.is_withdrawn {
-            self.offers().handle_report(copy, version);
+            self.room.offers().handle_report(copy, version);
             return true;
         }
         let invitations = std::mem::take(&mut offer.invitations);
@@ -277,7 +239,7 @@ impl Federation<'_> {
         }
         if self.room.info.shares().is_detached() {
             // The site keeps no detached copy. The offer gets a new version when the original room returns.
-            self.offers().handle_report(copy, version);
+            self.room.offers().handle_report(copy, version);
         } else if copy::kind_at(copy, self.room.info.site()) == CopyKind::Followed {
             let refusal = JoinRefusal::OfferRefusedByPeer(reason.into());
             self.room.outbox.push(Effect::Peering(copy.clone(), PeeringEvent::JoinRefused(refusal)));
@@ -302,144 +264,6 @@ impl PeerFeature<'_, Offers> {
             }
             PeerEvent::Disconnected(_) | PeerEvent::Resumed | PeerEvent::Interrupted(_) => {}
         }
-    }
-
-    /// The entries of the affiliation list that concern other sites.
-    fn shared_entries(&self) -> Vec<&AffiliationRow> {
-        let home = &self.room.info.site().home_domains;
-        let is_shared = |row: &&AffiliationRow| match row.value {
-            Affiliation::Outcast => true,
-            Affiliation::None => false,
-            _ => !home.contains(row.jid.domain().as_str()),
-        };
-        self.room.affiliations.iter().filter(is_shared).collect()
-    }
-
-    /// Returns `None` if an administrator has paused the sharing. The site then keeps what it has.
-    fn terms_for<'a>(&'a self, copy: &BareJid, entries: &[&'a AffiliationRow]) -> Option<Terms<'a>> {
-        let info = self.room.info;
-        let site = info.site();
-        let peer = site.peers.get(copy.domain().as_str()).filter(|peer| !peer.suspended)?;
-        let is_invited = copy::kind_at(copy, site) == CopyKind::Invited;
-        let is_shared = info.config().password.is_none()
-            && if is_invited {
-                info.shares().invited.contains(&peer.domain)
-            } else {
-                self.topology().is_offered_as(copy)
-            };
-        if is_shared && is_invited && !peer.shares_user_rooms {
-            return None;
-        }
-        if self.needs_delegation(copy) {
-            return Some(self.terms_for_standby(copy, peer));
-        }
-        let belongs = |user: &BareJid| {
-            peer.vouch.covers(user.domain().as_str())
-                && (!is_invited || next_site(site, user).is_some_and(|next| next.domain == peer.domain))
-        };
-        let entries: Vec<_> =
-            entries.iter().copied().filter(|row| row.value == Affiliation::Outcast || belongs(&row.jid)).collect();
-        let is_members_only =
-            info.config().members_only || self.state.by_copy.get(copy).is_some_and(|offer| offer.is_members_only);
-        let withdrawal = if is_shared {
-            let has_member = entries.iter().any(|row| row.value != Affiliation::Outcast);
-            (is_members_only && !has_member).then_some(Withdrawal::NoMember)
-        } else {
-            Some(Withdrawal::Unshared)
-        };
-        Some(Terms { entries, is_members_only, withdrawal, delegation: None, grants_ranks: peer.remote_owners })
-    }
-
-    /// The standby gets every room that a ship has, with all members.
-    fn terms_for_standby(&self, copy: &BareJid, peer: &PeerConfig) -> Terms<'_> {
-        let info = self.room.info;
-        let delegation = self.delegation_for(copy);
-        let entries: Vec<_> = self.room.affiliations.iter().filter(|row| row.value != Affiliation::None).collect();
-        let is_members_only =
-            info.config().members_only || self.state.by_copy.get(copy).is_some_and(|offer| offer.is_members_only);
-        let is_own_member = |row: &&AffiliationRow| {
-            row.value >= Affiliation::Member && next_site(info.site(), &row.jid).is_some_and(PeerConfig::is_standby)
-        };
-        let withdrawal = if self.offers_to_ships().next().is_some() {
-            None
-        } else if !delegation.admits_users || info.config().password.is_some() {
-            Some(Withdrawal::Unshared)
-        } else {
-            (is_members_only && !entries.iter().any(is_own_member)).then_some(Withdrawal::NoMember)
-        };
-        Terms { entries, is_members_only, withdrawal, delegation: Some(delegation), grants_ranks: peer.remote_owners }
-    }
-
-    /// Schedules each offer that has changed or is unconfirmed. It is not sent at once, so a room that has just been
-    /// loaded first applies its newest declaration.
-    pub(super) fn update_offers(&mut self) {
-        let info = self.room.info;
-        let site = info.site();
-        let subscribers = site.peers.values().filter(|peer| peer.offers_rooms);
-        let followed = subscribers.map(|peer| (CopyKind::Followed, &peer.domain));
-        let invited = info.shares().invited.iter().map(|domain| (CopyKind::Invited, domain));
-        let copies: BTreeSet<_> = followed
-            .chain(invited)
-            .filter_map(|(kind, domain)| copy::address(info.jid(), kind, domain, site))
-            .chain(self.state.by_copy.keys().cloned())
-            .collect();
-        if copies.is_empty() || is_conversation(info.jid()) {
-            return;
-        }
-        // The standby's offer depends on the others.
-        let (standbys, ships): (Vec<_>, Vec<_>) = copies.into_iter().partition(|copy| self.needs_delegation(copy));
-        self.update_offers_to(&ships);
-        self.update_offers_to(&standbys);
-    }
-
-    fn update_offers_to(&mut self, copies: &[BareJid]) {
-        let entries = self.shared_entries();
-        let updates: Vec<_> = copies.iter().map(|copy| self.derive_offer(copy, &entries)).collect();
-        for (copy, update) in copies.iter().zip(updates) {
-            if let Some(update) = update {
-                self.update_offer(copy, update);
-            } else if !self.room.info.site().peers.contains_key(copy.domain().as_str()) {
-                self.state.by_copy.remove(copy);
-                Offer::delete(copy, self.outbox);
-            }
-        }
-    }
-
-    /// Returns `None` if the sharing is paused, or if there is nothing to withdraw.
-    fn derive_offer(&self, copy: &BareJid, entries: &[&AffiliationRow]) -> Option<Update> {
-        let info = self.room.info;
-        let terms = self.terms_for(copy, entries)?;
-        let access = Access::new(&terms.entries, terms.is_members_only).with_delegation(terms.delegation.as_ref());
-        let Some(withdrawal) = terms.withdrawal else {
-            let mut items = terms.items(info.config());
-            items.extend(self.snapshot_items(copy));
-            items.extend(info.shares().is_detached().then(|| element("detach")));
-            return Some(Update { digest: digest(&items), access, is_withdrawn: false, has_lost_route: false });
-        };
-        let offer = self.state.by_copy.get(copy)?;
-        // A change of the members is committed together with the offers, so it is never found only after loading.
-        let was_offered = |row: &&AffiliationRow| {
-            offer.access.as_ref().is_none_or(|access| access.get(key_of(&row.jid)) == Affiliation::Member)
-        };
-        let has_lost_route = !offer.is_withdrawn
-            && copy::kind_at(copy, info.site()) == CopyKind::Invited
-            && info.config().password.is_none()
-            && entries.iter().any(|row| row.value != Affiliation::Outcast && was_offered(row));
-        Some(Update { digest: digest(&[withdrawal.to_element()]), access, is_withdrawn: true, has_lost_route })
-    }
-
-    fn update_offer(&mut self, copy: &BareJid, update: Update) {
-        let Update { digest, access, is_withdrawn, has_lost_route } = update;
-        let offer = self.state.by_copy.entry(copy.clone()).or_default();
-        let was_restricted = offer.is_members_only;
-        offer.is_members_only &= !self.room.info.config().members_only;
-        let has_changed =
-            offer.update(copy::kind_at(copy, self.room.info.site()), digest, is_withdrawn, access, self.now);
-        offer.keeps_copy = has_lost_route || offer.keeps_copy && !offer.is_accepted();
-        if has_changed || offer.is_members_only != was_restricted {
-            offer.store(copy, self.outbox);
-        }
-        self.check_until_joined(copy);
     }
 
     pub(super) fn send_due_offers(&mut self) {
@@ -567,19 +391,6 @@ impl PeerFeature<'_, Offers> {
     }
 }
 
-impl Topology<'_> {
-    /// Whether the configuration offers this room to the site of `copy`.
-    pub(super) fn is_offered_as(self, copy: &BareJid) -> bool {
-        let info = self.info;
-        let Some(peer) = info.site().peers.get(copy.domain().as_str()) else { return false };
-        peer.offers_rooms
-            && self.policy().is_shared_by_configuration(peer)
-            && !self.policy().uplink_candidates().any(|room| room.domain() == copy.domain())
-            && !info.is_locked()
-            && !info.is_replica()
-    }
-}
-
 /// Whether the site of `room` has decided on this error, so that it is not the result of an outage.
 pub(super) fn is_final(error: &StanzaError, room: &BareJid) -> bool {
     error.type_ == Some(ErrorType::Cancel) && error.by.as_ref().is_some_and(|by| by == room)
@@ -587,9 +398,4 @@ pub(super) fn is_final(error: &StanzaError, room: &BareJid) -> bool {
 
 fn invitee_hash(user: &BareJid) -> Box<str> {
     HEXLOWER.encode(&Sha256::digest(user.as_str())[..8]).into()
-}
-
-fn digest(items: &[El]) -> Box<str> {
-    let hash = items.iter().fold(Sha256::new(), |hash, item| hash.chain_update(item.to_bytes()));
-    HEXLOWER.encode(&hash.finalize()[..8]).into()
 }

@@ -2,17 +2,16 @@
 //! have not reached the source yet.
 
 use jid::BareJid;
-use warren_federation::sharing::shares::Shares;
-use warren_federation::sharing::signal::{MAX_REASON_CHARS, truncate};
-use warren_federation::versioned::Version;
+use warren_federation::Version;
+use warren_federation::sharing::{MAX_REASON_CHARS, Shares, truncate};
 use warren_model::Affiliation;
 use warren_model::fault::injected;
 use warren_xmpp::{Condition, El, ErrorType, IqType, Stanza, StanzaError, StanzaWriter, ns};
 
+use super::Sharing;
 use super::invitations::next_site;
 use crate::feature::affiliation;
 use crate::feature::remote_owner::on_behalf_of;
-use crate::federation::Federation;
 use crate::notice::{self, NoticeKind};
 use crate::state::{Affiliations, Refusal};
 
@@ -29,7 +28,7 @@ fn is_local_ban(user: &BareJid, affiliations: &Affiliations) -> bool {
     affiliations.get(user).is_some_and(|row| row.value == Affiliation::Outcast && !row.managed)
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     /// The affiliation that this copy gives to an entry of the offer. Both sites must allow a rank.
     pub(super) fn ranked(&self, user: &BareJid, offered: Affiliation) -> Affiliation {
         let info = &self.room.info;
@@ -62,7 +61,7 @@ impl Federation<'_> {
     pub(crate) fn authorize_remote_owner(&mut self, copy: &BareJid, user: &BareJid) -> Result<(), Refusal> {
         let offer = self.room.peer_features.offers.by_copy.get(copy);
         let is_shared = offer.is_some_and(|offer| offer.is_current() && offer.state.acknowledged() != Version::NONE);
-        if !is_shared || !self.policy().is_allowed_peer(copy) || self.offers().awaits_state_of(copy) {
+        if !is_shared || !self.policy().is_allowed_peer(copy) || self.room.offers().awaits_state_of(copy) {
             let text = "the room's site is not sharing it with yours at the moment: try again later";
             return Err((ErrorType::Wait, Condition::RecipientUnavailable, text));
         }
@@ -127,7 +126,7 @@ impl Federation<'_> {
     /// A queued ban has replaced an entry of `copy`. Whatever the decision, a new offer restores the current one.
     pub(crate) fn finish_remote_request(&mut self, copy: &BareJid, request: &Stanza) {
         if banned_address(request).is_some() {
-            self.offers().renew_offer(copy);
+            self.room.offers().renew_offer(copy);
         }
     }
 

@@ -8,16 +8,16 @@ use std::collections::BTreeMap;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::sharing::signal::Objection;
-use warren_federation::versioned::Version;
+use warren_federation::Version;
+use warren_federation::sharing::Objection;
 use warren_model::Affiliation;
 
+use super::Sharing;
 use super::access::{EVERYBODY, Key, key_of};
 use super::invitations::next_site;
 use super::offers::Offers;
 use crate::feature::affiliation::{self, MAX_AFFILIATION_BYTES};
-use crate::federation::Federation;
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 use crate::io::Effect;
 use crate::notice::{self, NoticeKind};
 use crate::state::entry_bytes;
@@ -98,7 +98,7 @@ impl LostChanges {
     }
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     /// The copy's objection to a source that offers `offered`.
     pub(super) fn objection_to(&self, offered: &BTreeMap<BareJid, Affiliation>) -> Objection {
         let stored: BTreeMap<_, _> =
@@ -118,7 +118,7 @@ impl Federation<'_> {
     pub(super) fn handle_objection(&mut self, copy: &BareJid, stored: Version, objection: &Objection) {
         let Some(offer) = self.room.peer_features.offers.by_copy.get(copy) else { return };
         if stored == offer.state.version() || stored <= offer.decisions.known {
-            return self.offers().handle_report(copy, stored);
+            return self.room.offers().handle_report(copy, stored);
         }
         let is_ahead = stored > offer.state.version() && offer.decisions.first_since_load.is_none();
         let shares = self.room.info.shares();
@@ -126,7 +126,7 @@ impl Federation<'_> {
         let is_relay = shares.source().is_some() || shares.is_invited_copy();
         let is_informed = is_relay && self.room.federation.sharing.has_heard_source;
         let lost =
-            if is_informed { LostChanges::default() } else { self.offers().lost_changes(copy, stored, objection) };
+            if is_informed { LostChanges::default() } else { self.room.offers().lost_changes(copy, stored, objection) };
         if !lost.is_empty() && self.room.info.shares().source().is_some() {
             return;
         }

@@ -5,19 +5,18 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::sharing::signal::{Part, element, id_of, presence};
 use warren_federation::sharing::terms::{self, Assembly};
-use warren_federation::versioned::Version;
-use warren_federation::wire;
+use warren_federation::sharing::{Part, element, id_of, presence};
+use warren_federation::{Version, wire};
 use warren_model::{Affiliation, RoomConfig};
 use warren_xmpp::El;
 use warren_xmpp::broadcast::PeerClass;
 
+use super::Sharing;
 use super::offers::Offers;
 use crate::feature::affiliation::{self, MAX_AFFILIATION_BYTES};
 use crate::feature::config;
-use crate::federation::Federation;
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 
 /// What the standby knows about one ship's copy.
 #[derive(Debug, Default)]
@@ -71,7 +70,7 @@ impl PeerFeature<'_, Offers> {
     }
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     pub(super) fn handle_restriction(&mut self, peer: &BareJid, version: Version, part: &Part) {
         if self.room.info.standby() != Some(peer) {
             return;
@@ -88,7 +87,7 @@ impl Federation<'_> {
             self.narrow_access(&terms);
         }
         let stored = self.room.info.shares().enforced_element();
-        self.offers().send_signal(peer, None, stored);
+        self.room.offers().send_signal(peer, None, stored);
     }
 
     /// Called after a sync with the source, which has by then sent its current offer.

@@ -8,14 +8,13 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::records::Record;
-use warren_federation::sharing::signal::{Header, element, id_of};
-use warren_federation::sharing::snapshot::{Snapshot, serialised_settings};
+use warren_federation::Record;
+use warren_federation::sharing::{Header, Snapshot, element, id_of, serialised_settings};
 use warren_model::{Affiliation, UnixMs};
 use warren_xmpp::El;
 
+use super::Sharing;
 use crate::feature::affiliation;
-use crate::federation::Federation;
 
 /// How long a copy keeps the state from before a loss.
 const LIFETIME: Duration = Duration::from_hours(30 * 24);
@@ -31,7 +30,7 @@ impl Record for SavedSnapshot {
     const KIND: &str = "snapshot";
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     fn current_snapshot(&self) -> Option<Snapshot> {
         let source = self.room.info.shares().active_source()?;
         let mut notes = source.notes.clone().with_entries(self.offered_entries().map(|row| (&row.jid, row.value)));
@@ -96,7 +95,7 @@ impl Federation<'_> {
             self.room.federation.sharing.saved.as_ref().map(|saved| saved.snapshot.to_parts())
         };
         for part in parts.unwrap_or_else(|| vec![element("state").child(El::new("settings"))]) {
-            self.offers().send_signal(peer, Some(&stored), part);
+            self.room.offers().send_signal(peer, Some(&stored), part);
         }
     }
 

@@ -6,23 +6,21 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::records::Record;
-use warren_federation::sharing::copy;
-use warren_federation::sharing::shares::CopyKind;
-use warren_federation::sharing::signal::{self, Header, Part, element, id_of, version_of};
-use warren_federation::sharing::snapshot::{Entry, Snapshot, created_element};
 use warren_federation::sharing::terms::Assembly;
-use warren_federation::versioned::{Retry, Version};
+use warren_federation::sharing::{
+    self, CopyKind, Entry, Header, Part, Snapshot, copy, created_element, element, id_of, version_of,
+};
+use warren_federation::{Record, Retry, Version};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Affiliation, RecordRow};
 use warren_xmpp::El;
 
+use super::Sharing;
 use super::access::{Key, key_of};
 use super::adoption::Journal;
-use super::all_sites::MovedFrom;
+use super::move_to_hub::MovedFrom;
 use super::offers::Offers;
-use crate::federation::Federation;
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 use crate::federation::recovery::Gate;
 
 /// Outlasts the re-creation of the resources after a restore, which briefly withdraws the offers.
@@ -198,10 +196,10 @@ impl PeerFeature<'_, Offers> {
     }
 }
 
-impl Federation<'_> {
+impl Sharing<'_> {
     pub(super) fn handle_state(&mut self, copy: &BareJid, id: &str, part: &Part) {
         let Some(recovery) = self.room.info.site().recovery.clone() else { return };
-        if !self.offers().awaits_state_of(copy) {
+        if !self.room.offers().awaits_state_of(copy) {
             return;
         }
         let state_recovery = &mut self.room.peer_features.offers.state_recovery;
@@ -299,8 +297,8 @@ impl Federation<'_> {
             && !self.room.federation.sharing.has_heard_source
             && !self.room.info.shares().is_cut_off()
         {
-            if self.offers().may_ask(&source) {
-                self.offers().send_signal(&source, None, signal::accepted());
+            if self.room.offers().may_ask(&source) {
+                self.room.offers().send_signal(&source, None, sharing::accepted());
             }
             return Some(RoomProgress::default());
         }
@@ -316,12 +314,12 @@ impl Federation<'_> {
             let failure = Some(Mismatch::OtherRoom.text().to_owned());
             return is_unrelated.then(|| RoomProgress { is_done: true, failure, ..RoomProgress::default() });
         }
-        if self.offers().awaits_state_of(peer) {
+        if self.room.offers().awaits_state_of(peer) {
             let request = self.room.peer_features.offers.state_recovery.requests.entry(peer.clone()).or_default();
             if !std::mem::replace(&mut request.is_due, true) {
                 request.retry.hurry(self.now.mono);
             }
-            self.offers().request_state(peer);
+            self.room.offers().request_state(peer);
             return Some(RoomProgress::default());
         }
         let mismatch = self.copy_report_of(peer).and_then(|it| it.mismatch);

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use warren_federation::status::report::FileStatus;
+use warren_federation::status::FileStatus;
 use warren_model::files::{FileId, FileQuery, FileState};
 use warren_model::{Query, QueryResult, RoomId};
 

@@ -5,14 +5,14 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::records::Record;
+use warren_federation::Record;
 use warren_model::files::FileId;
 use warren_model::{ArchiveRef, LogKind, Query, QueryResult, RoomId, Seq};
 use warren_xmpp::Content;
 
 use crate::feature::urgent::is_urgent_bytes;
-use crate::federation::ingest::digest;
-use crate::federation::state::FederationState;
+use crate::federation::FederationState;
+use crate::federation::sequence::digest;
 use crate::io::ReadId;
 use crate::payload::Payload;
 use crate::reader::Reader;

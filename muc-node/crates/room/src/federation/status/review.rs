@@ -7,8 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::status::report::Report;
-use warren_federation::status::signal::{Answer, MAX_ITEMS, MAX_ITEMS_BYTES, Question, States, list_version};
+use warren_federation::status::{Answer, MAX_ITEMS, MAX_ITEMS_BYTES, Question, Report, States, list_version};
 use warren_federation::wire;
 use warren_model::files::FileId;
 use warren_xmpp::El;
@@ -17,7 +16,7 @@ use warren_xmpp::broadcast::PeerClass;
 use super::routes::{Route, Routes};
 use super::{Asked, DeliveryStatus, Watch};
 use crate::feature::delivery;
-use crate::federation::feature::{FederationView, PeerFeature};
+use crate::federation::{FederationView, PeerFeature};
 
 const REVIEW_DELAY: Duration = Duration::from_millis(100);
 /// The further delay for each pair of a watched message and a site.

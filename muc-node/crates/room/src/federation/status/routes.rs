@@ -4,15 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jid::BareJid;
-use warren_federation::status::report::{FileStatus, Report, State};
-use warren_federation::status::signal::{MAX_SITE_LIST_BYTES, MAX_SITES, States};
+use warren_federation::status::{FileStatus, MAX_SITE_LIST_BYTES, MAX_SITES, Report, State, States};
 use warren_model::fault::injected;
 use warren_model::{Direction, PeeringState, PeeringStatus, Seq};
 
 use super::messages::{Logged, Lookup};
 use super::{DeliveryStatus, PeerStatus};
-use crate::federation::feature::FederationView;
-use crate::federation::state::Peering;
+use crate::federation::{FederationView, Peering};
 
 /// The position up to which no message is queued for the peer or in transit. The peer need not have those messages.
 pub(super) fn passed_position(room: FederationView<'_>, peer: &BareJid) -> Seq {
@@ -106,7 +104,7 @@ impl<'a> Route<'a> {
             _ if has_passed && !(self.is_up() && self.status.is_some()) => State::Unknown,
             _ if self.is_up()
                 && !has_passed
-                && !(message.is_urgent && crate::federation::early::accepts_early_copies(self.peering)) =>
+                && !(message.is_urgent && crate::federation::sequence::accepts_early_copies(self.peering)) =>
             {
                 let wait = self.status.and_then(|status| status.progress.wait_for(message.seq));
                 wait.map_or(State::InTransit, State::Queued)
@@ -167,7 +165,7 @@ impl<'a> Routes<'a> {
         let state = room.federation;
         let connected = state.peers().filter(|peer| state.is_up(peer)).chain([room.info.jid()]);
         let connected = connected.map(|room| room.domain().as_str()).collect();
-        let topology = crate::federation::topology::Topology::new(room.info, state, room.occupants);
+        let topology = crate::federation::Topology::new(room.info, state, room.occupants);
         let all = state
             .peerings()
             .filter(|(peer, _)| state.is_up(peer) || !topology.is_unused_standby(peer))

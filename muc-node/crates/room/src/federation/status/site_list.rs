@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jid::BareJid;
-use warren_federation::status::signal::{Answer, Question, list_version};
+use warren_federation::status::{Answer, Question, list_version};
 
 use super::review::Pace;
 use super::routes::Routes;
 use super::{Asked, DeliveryStatus};
-use crate::federation::feature::PeerFeature;
+use crate::federation::PeerFeature;
 
 /// The sites that take part in the room through a peer.
 #[derive(Default)]

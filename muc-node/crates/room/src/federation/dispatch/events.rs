@@ -1,0 +1,180 @@
+//! Tells the parts about everything other than a peer's stanza. The order of the calls is the order of the room's output.
+
+use jid::BareJid;
+use warren_federation::peering::Event;
+use warren_federation::wire::Announcement;
+use warren_model::{Direction, PeeringState, RecordRow, RoomConfig, Row};
+
+use super::Federation;
+use crate::federation::PeerEvent;
+use crate::io::Site;
+
+impl<'a> Federation<'a> {
+    /// Applies a change of the site's configuration or its list of peers.
+    pub(crate) fn on_site_change(&mut self, old: &Site) {
+        self.room.sender().joins().forbid_pauses_after_change(old);
+        self.room.conversation().reroute_conversation();
+        if old.maintenance_until != self.room.info.site().maintenance_until {
+            self.room.sender().joins().announce_maintenance();
+        }
+        self.apply_policy();
+        self.room.presence().recheck_remote_occupants();
+        self.room.presence().readmit_vouched_users();
+        self.room.presence().renegotiate_summaries(old);
+        self.room.files().reconfigure_transfers(old);
+        self.room.joins().renegotiate_files(old);
+        self.room.sequence().review_held_messages();
+        self.room.sender().removal().report_lifted_service_bans(old);
+        if old.bans != self.room.info.site().bans || old.peers != self.room.info.site().peers {
+            self.room.federation.listings.invalidate();
+        } else if old.people != self.room.info.site().people {
+            self.room.federation.listings.confirm_accounts(&self.room.info.site().people, &mut self.room.outbox);
+        }
+    }
+
+    /// Applies a change of the room's configuration.
+    pub(crate) fn on_config_change(&mut self, old: &RoomConfig) {
+        self.room.federation.listings.invalidate();
+        let was_replica = old.uplink().is_some_and(|uplink| uplink.replica.is_some());
+        if was_replica != self.room.info.is_replica() {
+            self.room.joins().apply_mode();
+        }
+        self.apply_policy();
+        self.room.presence().recheck_remote_occupants();
+    }
+
+    /// Handles the federation deadlines that have passed.
+    pub(crate) fn tick(&mut self) {
+        self.room.joins().drive_all_peerings(Event::Tick);
+        self.room.sequence().replica_tick();
+        self.room.peer_features.transfers.on_tick();
+        self.room.sender().sequence().expire_private_messages();
+        self.room.sharing().send_due_signals();
+        self.room.sender().presence().send_due_totals();
+        self.room.announcements().on_tick();
+        self.room.joins().probe_standby_if_due();
+        self.room.joins().select_uplink();
+    }
+
+    /// Resumes federation after the room was loaded from the store, by restarting the peerings that were in use. If
+    /// this room is a replica, it also recovers the messages that it had sent to its primary room and that still await
+    /// confirmation.
+    pub(crate) fn resume(&mut self) {
+        self.room.conversation().reroute_conversation();
+        if self.room.federation.has_peers() {
+            for logged in self.room.log.history().iter() {
+                self.room.federation.outages.outgoing.record(logged);
+            }
+        }
+        self.room.joins().drive_all_peerings(Event::Loaded);
+        self.room.joins().select_uplink();
+        self.room.sender().sequence().recover_pending_messages();
+        self.room.sequence().review_held_messages();
+        self.room.sender().sharing().update_disclosure(false);
+    }
+
+    /// Closes the peerings that are no longer allowed and joins an upstream room if necessary. Called after a change of
+    /// the room's configuration or the site's list of allowed peers.
+    pub(in crate::federation) fn apply_policy(&mut self) {
+        self.room.federation.sharing.invalidate();
+        self.room.peer_features.transfers.invalidate();
+        self.room.sender().sharing().update_disclosure(true);
+        self.room.repair().review_hole();
+        let lapsed: Vec<_> = self
+            .room
+            .federation
+            .peerings()
+            .filter(|(peer, peering)| match peering.direction() {
+                Direction::Uplink => !self.policy().is_uplink_candidate(peer) || !self.policy().is_allowed_peer(peer),
+                Direction::Downlink => !self.policy().allows_downlink_from(peer),
+            })
+            .filter(|(_, peering)| peering.state() != PeeringState::Idle)
+            .map(|(peer, _)| peer.clone())
+            .collect();
+        for peer in lapsed {
+            self.room.joins().close_peering(&peer);
+        }
+        // Notify the upstream rooms to which this room no longer needs to stay joined. Normally, an upstream room ends
+        // the peering by itself when it sees this room's last occupant leave. But the previous configuration may have
+        // kept this room joined while it was empty, and then no occupant is left to leave.
+        let unneeded = |peer: &&BareJid| {
+            self.room.federation.has_uplink_to(peer)
+                && !self.topology().needs_uplink_to(peer)
+                && self.room.federation.is_up(peer)
+        };
+        for peer in self.room.federation.peers().filter(unneeded).cloned().collect::<Vec<_>>() {
+            self.room.sender().joins().send_gone(&peer);
+        }
+        self.room.joins().leave_unneeded_uplinks();
+        self.room.joins().select_uplink();
+    }
+
+    /// Closes all peerings because the room is ending.
+    pub(crate) fn close_all(&mut self) {
+        self.room.offers().withdraw_all_offers();
+        let peers: Vec<_> = self.room.federation.peers().cloned().collect();
+        for peer in peers {
+            self.room.joins().close_peering(&peer);
+        }
+    }
+}
+
+impl Federation<'_> {
+    /// Passes an event to everything that keeps state about peers.
+    pub(in crate::federation) fn notify_features(&mut self, event: PeerEvent<'_>) {
+        self.room.offers().on_peer_event(event);
+        self.room.joins().notify_standby(event);
+        match event {
+            PeerEvent::SyncStarted(peer, sync) => {
+                self.room.sender().joins().recall_sequence(peer);
+                self.room.sender().joins().adopt_extensions(peer, sync.extensions);
+                self.room.sender().sequence().negotiate_early_copies(peer, sync);
+            }
+            PeerEvent::Reachable(site) => self.room.sharing().resume_sharing_with(site),
+            PeerEvent::Disconnected(peer) => self.room.sender().joins().recall_sequence_if_lost(peer),
+            PeerEvent::Removed(_) | PeerEvent::Resumed | PeerEvent::Interrupted(_) => {}
+        }
+        self.room.status().on_peer_event(event);
+        self.room.files().on_peer_event(event);
+        self.room.erasures().on_peer_event(event);
+        self.room.peer_features.recoveries.on_peer_event(event);
+        self.room.announcements().on_peer_event(event);
+    }
+}
+
+impl Federation<'_> {
+    /// Continues the work that does not depend on occupants. Called after each input.
+    pub(crate) fn continue_background_work(&mut self) {
+        self.room.sequence().end_overflowing_peerings();
+        self.room.conversation().maintain_conversation();
+        self.room.sharing().maintain_sharing();
+        self.room.joins().maintain_standby();
+        self.room.removal().continue_erasures();
+        self.room.recovery().continue_recovery();
+        self.room.sequence().forget_early_arrivals();
+        self.room.files().continue_transfers();
+        let progressed = self.room.peer_features.transfers.take_progressed();
+        self.room.status().maintain_status(&progressed);
+        for peer in self.room.peer_features.status.take_outdated_peers() {
+            if self.room.peer_features.announcements.is_reliable(&peer) {
+                self.room.announcements().announce(&peer, Announcement::Sites);
+            }
+        }
+        self.update_awake();
+    }
+
+    fn update_awake(&mut self) {
+        let is_awake = self.room.peer_features.is_busy()
+            || self.room.conversation().is_conversation_busy()
+            || self.room.features.push.has_urgent_messages()
+            || self.room.federation.sharing.has_unstored_bans
+            || self.room.peer_features.offers.keeps_loaded(&self.room.info);
+        if std::mem::replace(&mut self.room.federation.is_awake, is_awake) != is_awake {
+            self.room.outbox.persist(if is_awake { awake_row() } else { Row::RecordGone(RecordRow::AWAKE.into()) });
+        }
+    }
+}
+
+pub(in crate::federation) fn awake_row() -> Row {
+    Row::Record(RecordRow { key: RecordRow::AWAKE.into(), body: Vec::new() })
+}

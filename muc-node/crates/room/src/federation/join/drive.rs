@@ -1,0 +1,191 @@
+//! Passes events to the state machine of each peering, and performs the actions that it returns.
+
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_federation::Loss;
+use warren_federation::peering::{Action, Event, PeeringContext};
+use warren_model::{Direction, PeeringState};
+use warren_xmpp::broadcast::{LinkActivity, PathState};
+
+use super::{Joins, throttle};
+use crate::federation::{PeerEvent, Peering};
+use crate::payload::Cause;
+use crate::state::Target;
+
+impl Joins<'_> {
+    /// Passes an event to a peering and performs the resulting actions.
+    pub(in crate::federation) fn drive_peering(&mut self, peer: &BareJid, event: Event) {
+        let Some((direction, before)) =
+            self.room.federation.peering(peer).map(|known| (known.direction(), known.state()))
+        else {
+            return;
+        };
+        let allowed = match direction {
+            Direction::Uplink => self.topology().is_eligible_upstream(peer),
+            Direction::Downlink => self.policy().is_uplink_candidate(peer) || self.policy().allows_downlink_from(peer),
+        };
+        let context = PeeringContext {
+            now: self.now,
+            timers: self.policy().peer_timers(peer),
+            allowed,
+            needed: self.topology().needs_uplink_to(peer),
+            sent_through: self.room.delivery.sent_to_peer_through(peer).unwrap_or(self.room.log.head()),
+            next_transfer_at: throttle::next_transfer_at(&self.room.outbox, peer),
+        };
+        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        for action in peering.handle(event, &context) {
+            match action {
+                Action::Save => self.room.federation.save(peer, &mut self.room.outbox),
+                Action::Join => self.with_bulk_transfer(peer, |this| this.send_join_to_peer(peer)),
+                Action::RequestRejoin => self.send_resync_request(peer),
+                Action::Resume => self.with_bulk_transfer(peer, |this| this.sender().resume_plain_peer(peer)),
+                Action::SendDeferred => self.send_deferred_response(peer),
+                Action::Acknowledge => self.room.sender().sequence().send_ack_to_peer(peer),
+                // Openfire gets an unavailable presence for each occupant instead of `<left/>`. If one of its users
+                // joins just before a `<left/>` arrives, Openfire stops federating and never joins again.
+                Action::SendLeft if self.topology().is_openfire(peer) => self.sender().flush_pending_leaves(peer, true),
+                Action::SendLeft => self.sender().send_left(peer),
+                Action::StopCatchUp => self.room.delivery.stop_catchup(&Target::Peer(peer.clone())),
+                Action::ContinueCatchUp => self.room.sender().sequence().resume_peer_catchup(peer),
+                Action::MeasureClock => self.sender().send_clock(peer, None, false),
+                Action::PostGapNotices => self.room.repair().post_gap_notices(peer),
+                Action::ShowAway => self.show_peer_occupants_away(peer),
+                Action::RemoveOccupants | Action::ExpireOccupants if self.topology().is_returning_ship(peer) => {}
+                Action::RemoveOccupants => self.room.presence().remove_peer_occupants(peer, Cause::Left),
+                Action::ExpireOccupants => self.room.presence().remove_peer_occupants(peer, Cause::Technical),
+                Action::Close => self.close_peering(peer),
+            }
+        }
+        if before == PeeringState::Up
+            && let Some(peering) = self.room.federation.peering(peer).filter(|peering| peering.state() != before)
+        {
+            peering.save_rows_in_transit(&mut self.room.outbox);
+            self.room.federation().notify_features(PeerEvent::Disconnected(peer));
+        }
+        let has_changed = self.room.federation.peering_state(peer) != Some(before);
+        if has_changed {
+            self.room.peer_features.transfers.invalidate();
+        }
+        if direction == Direction::Uplink && has_changed {
+            self.select_uplink();
+            self.sender().announce_path_to_root();
+            self.room.sender().presence().schedule_totals();
+        }
+    }
+
+    pub(in crate::federation) fn drive_all_peerings(&mut self, event: Event) {
+        let peers: Vec<_> = self.room.federation.peers().cloned().collect();
+        for peer in peers {
+            self.drive_peering(&peer, event);
+        }
+    }
+
+    /// Called when this room becomes a replica, or stops being one. A replica lets its upstream room order all
+    /// messages. This room joins the upstream room again to announce the new mode. If it has become a replica, it also
+    /// disconnects the downstream rooms that are not replicas.
+    pub(in crate::federation) fn apply_mode(&mut self) {
+        if !self.room.info.is_replica() {
+            self.room.sequence().publish_pending_locally();
+        }
+        let peers: Vec<_> = self.room.federation.peers().cloned().collect();
+        for peer in peers {
+            if self.room.federation.has_uplink_to(&peer) {
+                self.drive_peering(&peer, Event::RejoinRequested);
+            } else if self.room.info.is_replica()
+                && !self.room.federation.peering(&peer).is_some_and(Peering::is_replica)
+            {
+                self.close_peering(&peer);
+            }
+        }
+    }
+
+    /// Notifies the peerings with rooms on the domain `remote` that this domain has become reachable or unreachable.
+    pub(crate) fn on_path_change(&mut self, remote: &str, state: PathState) {
+        let event = match state {
+            PathState::Up => {
+                self.room.federation().notify_features(PeerEvent::Reachable(remote));
+                self.resume_paused_peerings(remote);
+                Event::Reachable
+            }
+            // A standby must not offer its ships a route to the hub that has probably failed.
+            PathState::Suspect if self.room.info.primary().is_none_or(|hub| hub.domain().as_str() != remote) => return,
+            PathState::Suspect | PathState::Down => {
+                self.pause_quiet_peerings(remote);
+                Event::Lost(Loss::DomainUnreachable)
+            }
+        };
+        // A domain that becomes reachable normally triggers an immediate retry. Skip that for upstream rooms if this
+        // room is already joined to one. Otherwise a flapping connection would make this room switch its upstream room
+        // again and again. A ship only probes its hub.
+        let keeps_backoff = |peer: &BareJid| {
+            state == PathState::Up
+                && self.room.federation.has_uplink_to(peer)
+                && !self.topology().path_to_root().is_empty()
+                && self.room.info.standby().is_none()
+        };
+        let on_path =
+            self.room.federation.peers().filter(|peer| peer.domain().as_str() == remote && !keeps_backoff(peer));
+        let peers: Vec<_> = on_path.cloned().collect();
+        for peer in peers {
+            self.drive_peering(&peer, event);
+        }
+    }
+
+    /// Called after an occupant has left. If the downstream room of a peering now has no occupants, that peering
+    /// becomes idle (XEP-0289 listing 10). `ingress` is the peer through which the occupant had joined, or `None` for a
+    /// local occupant.
+    pub(crate) fn on_leave(&mut self, ingress: Option<&BareJid>) {
+        if let Some(peer) = ingress {
+            if self.room.federation.has_uplink_to(peer) {
+                return;
+            }
+            // A peer whose users this room refuses is not empty. If this room ended the peering, that peer would rejoin.
+            let has_refused_users = self.room.federation.peering(peer).is_some_and(Peering::has_unvouched_users);
+            if !self.room.occupants.any_of_peer(peer) && !has_refused_users {
+                self.drive_peering(peer, Event::LastOccupantLeft);
+            }
+        }
+        self.leave_unneeded_uplinks();
+    }
+}
+
+impl Joins<'_> {
+    /// Records the delays on the links to peers, which postpone the timeouts of their peerings.
+    pub(crate) fn on_link_activity(&mut self, links: Vec<(BareJid, LinkActivity)>) {
+        for (peer, activity) in links {
+            if let Some(peering) = self.room.federation.peering_mut(&peer) {
+                peering.record_link_activity(activity);
+            }
+        }
+    }
+
+    /// Handles the loss of all stanzas for the domain `remote` since `last_write`. A Warren peer reports what it lacks.
+    /// Any other peer does not, so this room treats the messages of that period as bounced, and resends them later.
+    pub(crate) fn on_link_unsent(&mut self, remote: &str, last_write: Duration) {
+        let peerings = self.room.federation.peerings().filter(|(peer, _)| peer.domain().as_str() == remote);
+        let affected: Vec<_> =
+            peerings.filter_map(|(peer, peering)| Some((peer.clone(), peering.unsent_since(last_write)?))).collect();
+        for (peer, since) in affected {
+            let period = self.now.mono.saturating_sub(since);
+            let history = self.room.log.history();
+            let first = history.iter().find(|logged| self.now.wall.since(logged.row.at) < period);
+            let Some(first) = first.map(|logged| logged.row.seq) else { continue };
+            self.drive_peering(&peer, Event::Lost(Loss::DomainUnreachable));
+            if let Some(peering) = self.room.federation.peering_mut(&peer) {
+                peering.record_bounce(first);
+                self.room.federation.save(&peer, &mut self.room.outbox);
+            }
+        }
+    }
+
+    /// Handles the end of a connection to the domain `remote`, which may have lost the stanzas in transit.
+    pub(crate) fn on_link_interrupted(&mut self, remote: &str) {
+        self.room.federation().notify_features(PeerEvent::Interrupted(remote));
+        let peers: Vec<BareJid> =
+            self.room.federation.peers().filter(|peer| peer.domain().as_str() == remote).cloned().collect();
+        for peer in peers {
+            self.drive_peering(&peer, Event::Interrupted);
+        }
+    }
+}

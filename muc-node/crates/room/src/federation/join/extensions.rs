@@ -1,0 +1,94 @@
+//! Decides which extensions this room offers in a join or in its response, and applies the result.
+
+use jid::BareJid;
+use warren_federation::peering::Event;
+use warren_federation::wire::Extensions;
+use warren_model::PeeringState;
+
+use super::{JoinSender, Joins};
+use crate::io::Site;
+
+impl JoinSender<'_> {
+    /// What this room offers in a join of `peer`.
+    pub(super) fn offered_extensions(&self, peer: &BareJid) -> Extensions {
+        // A replica's messages would time out behind the backlog, and an archive transfer lists the occupants last.
+        let duplex = !self.room.info.is_replica() && !self.topology().requests_full_archive(peer);
+        Extensions {
+            summary: self.topology().summary_offer(peer),
+            early: self.topology().early_offer(peer),
+            status: true,
+            duplex,
+            receipts: true,
+            files: offers_files(self.room.info.site()),
+            gaps: true,
+            mentions: true,
+            pause: self.offers_pause(peer),
+            time: Some(self.now.wall),
+            versions: Some(self.room.peer_features.announcements.floor_for(peer, self.now)),
+        }
+    }
+
+    /// What this room offers in its response to a join with these extensions.
+    pub(super) fn accepted_extensions(&self, peer: &BareJid, join: Extensions) -> Extensions {
+        Extensions {
+            summary: None,
+            early: join.early.and(self.topology().early_offer(peer)),
+            files: join.files && offers_files(self.room.info.site()),
+            pause: join.pause && self.offers_pause(peer),
+            time: join.time.and(Some(self.now.wall)),
+            versions: join.versions.map(|_| self.room.peer_features.announcements.floor_for(peer, self.now)),
+            ..join
+        }
+    }
+
+    /// Applies the extensions of the peer's join, or of its response to a join.
+    pub(in crate::federation) fn adopt_extensions(&mut self, peer: &BareJid, extensions: Extensions) {
+        // In a conversation, each acknowledgement also carries the latest delivery state.
+        let has_priority_acks =
+            extensions.duplex && self.room.info.has_slow_link(peer) && self.room.federation.conversation.is_none();
+        let pause = extensions.pause && self.offers_pause(peer);
+        if let Some(peering) = self.room.federation.peering_mut(peer) {
+            peering.parts.precedence.on_sync_started(pause);
+            peering.extensions =
+                Extensions { files: extensions.files && offers_files(self.room.info.site()), pause, ..extensions };
+            peering.set_priority_acks(has_priority_acks);
+        }
+    }
+}
+
+/// An older node would neither fetch a peer's files nor serve them.
+pub(super) fn offers_files(site: &Site) -> bool {
+    site.files.is_some() && !site.has_older_nodes
+}
+
+impl Joins<'_> {
+    /// Joins again if the response may refer to an offer that no longer applies.
+    pub(super) fn replace_outdated_offer(&mut self, peer: &BareJid, response: Extensions) {
+        if self.room.federation.peering_mut(peer).is_some_and(|peering| std::mem::take(&mut peering.has_outdated_offer))
+            && response.files != offers_files(self.room.info.site())
+        {
+            self.drive_peering(peer, Event::RejoinRequested);
+        }
+    }
+
+    /// Repeats the joins when this site starts or stops offering files.
+    pub(in crate::federation) fn renegotiate_files(&mut self, old: &Site) {
+        if offers_files(old) == offers_files(self.room.info.site()) {
+            return;
+        }
+        for (_, peering) in self.room.federation.peerings_mut() {
+            peering.has_outdated_offer = peering.state() == PeeringState::Joining;
+        }
+        let state = &self.room.federation;
+        let has_negotiated = |peer: &&BareJid| {
+            state.is_warren(peer) && matches!(state.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up))
+        };
+        for peer in state.peers().filter(has_negotiated).cloned().collect::<Vec<_>>() {
+            if self.room.federation.has_uplink_to(&peer) {
+                self.drive_peering(&peer, Event::RejoinRequested);
+            } else {
+                self.send_resync_request(&peer);
+            }
+        }
+    }
+}

@@ -1,0 +1,271 @@
+//! What a room must remember about its own log in order to judge the position that a peer states: which entries the
+//! peer's site may receive, and whether the store has lost the entry that the peer names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jid::BareJid;
+use serde::{Deserialize, Serialize};
+use warren_federation::{Record, is_gone};
+use warren_model::{Epoch, RecordRow, Seq, UnixMs};
+
+use crate::io::Site;
+use crate::state::{Outbox, RoomInfo, RoomLog, RoomView};
+
+/// A restore is recognised until the room has been written in this many later epochs.
+const MAX_EPOCHS: usize = 64;
+/// For one site. The shortest is forgotten first.
+const MAX_PAST_ADMISSIONS: usize = 8;
+/// Beyond this, the oldest periods are merged.
+const MAX_WITHDRAWALS: usize = 16;
+
+/// The end of the log at the moment when a site was permitted to take part.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(in crate::federation) struct Admission {
+    pub head: Seq,
+    pub last_at: UnixMs,
+    /// The position before the join history of that moment.
+    #[serde(default)]
+    pub history: Option<Seq>,
+    #[serde(default)]
+    pub since: Option<UnixMs>,
+}
+
+impl Admission {
+    /// The time of the oldest message that the site was permitted to get. Unlike a position, it outlasts the log.
+    pub(in crate::federation) fn since(self) -> UnixMs {
+        self.since.unwrap_or(self.last_at)
+    }
+}
+
+/// What a site was permitted to get before it was excluded, or before the room recorded admissions.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(in crate::federation) struct PastAdmission {
+    pub positions: std::ops::Range<Seq>,
+    pub times: std::ops::Range<UnixMs>,
+}
+
+/// The meaning of a sequence id that this room has issued.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Located {
+    /// The holder of the id has processed the entries up to this position.
+    At(Seq),
+    /// A restore or a database failover has cut the log after this position, and the entry was lost with it.
+    LostAfter(Seq),
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(in crate::federation) struct Lineage {
+    /// Keyed by the domain of each site that is permitted now.
+    admissions: BTreeMap<Box<str>, Admission>,
+    /// The periods for which a site was permitted before.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    earlier: BTreeMap<Box<str>, Vec<PastAdmission>>,
+    /// The hubs of this site that have taken part, each with whether it has stopped being a peer.
+    #[serde(default)]
+    hubs: BTreeMap<Box<str>, bool>,
+    /// The earliest admission of a hub that has since stopped being a peer.
+    #[serde(default)]
+    departed: Option<Admission>,
+    /// The recent ownership epochs, oldest first, each with the last position that was logged before it.
+    epochs: Vec<(Epoch, Seq)>,
+    /// The position of the latest cut that the room has announced.
+    announced_cut: Option<Seq>,
+    /// The first position of each period in which this copy was withdrawn, and the first one after it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    withdrawn: Vec<(Seq, Option<Seq>)>,
+    #[serde(skip)]
+    has_changed: bool,
+}
+
+impl Record for Lineage {
+    const KIND: &str = "lineage";
+}
+
+impl Lineage {
+    pub(in crate::federation) fn from_records(rows: &[RecordRow]) -> Self {
+        Self::restore(rows).next().map(|(_, lineage)| lineage).unwrap_or_default()
+    }
+
+    /// Replaces the permitted sites. A site that was excluded in between starts afresh.
+    pub(in crate::federation) fn set_permitted(&mut self, sites: &BTreeSet<Box<str>>, room: RoomView<'_>) {
+        self.update_hubs(sites, room.info.site());
+        if self.admissions.keys().eq(sites) {
+            return;
+        }
+        let RoomView { info, log, now, .. } = room;
+        let new = Admission {
+            head: log.head(),
+            last_at: log.last_at(),
+            history: Some(log.position_before_history(info, now)),
+            since: Some(log.history_start(info, now)),
+        };
+        let gone = self.admissions.iter().filter(|(site, _)| self.hubs.get(*site) == Some(&true));
+        self.departed = gone.map(|(_, admission)| *admission).chain(self.departed).min_by_key(|it| it.head);
+        for (site, ended) in self.admissions.iter().filter(|(site, _)| !sites.contains(*site)) {
+            let periods = self.earlier.entry(site.clone()).or_default();
+            // An upstream room gets no join history.
+            let is_upstream = info.policy().uplink_candidates().any(|room| *room.domain().as_str() == **site);
+            let history = if is_upstream { None } else { ended.history };
+            periods.push(PastAdmission {
+                positions: history.unwrap_or(ended.head).next()..log.head().next(),
+                times: ended.since()..now.wall,
+            });
+            periods.sort_by_key(|it| std::cmp::Reverse(it.positions.end.0.saturating_sub(it.positions.start.0)));
+            periods.truncate(MAX_PAST_ADMISSIONS);
+        }
+        let admission = |site: &str| self.admissions.get(site).copied().unwrap_or(new);
+        self.admissions = sites.iter().map(|site| (site.clone(), admission(site))).collect();
+        self.has_changed = true;
+    }
+
+    /// Records that release 0.2.0 has sent a site the entries after the position `after`, unless the site is known.
+    pub(in crate::federation) fn adopt_unrecorded(&mut self, site: &str, after: Seq, head: Seq) {
+        if !self.admissions.contains_key(site) {
+            let period = PastAdmission { positions: after.next()..head.next(), times: UnixMs(0)..UnixMs(0) };
+            self.earlier.entry(site.into()).or_insert_with(|| vec![period]);
+        }
+    }
+
+    pub(in crate::federation) fn past_admissions(&self, peer: &BareJid) -> Vec<PastAdmission> {
+        self.earlier.get(peer.domain().as_str()).cloned().unwrap_or_default()
+    }
+
+    pub(in crate::federation) fn admission_times(&self) -> BTreeMap<Box<str>, UnixMs> {
+        self.admissions.iter().map(|(site, admission)| (site.clone(), admission.since())).collect()
+    }
+
+    /// Records that a site was already permitted at the time `since`, which a loss of data has made the room forget.
+    pub(in crate::federation) fn backdate(&mut self, site: &str, since: UnixMs) {
+        if let Some(admission) = self.admissions.get_mut(site).filter(|admission| since < admission.since()) {
+            admission.since = Some(since);
+            self.has_changed = true;
+        }
+    }
+
+    /// On a standby: records that the hub has admitted a site to the messages from the time `since`.
+    pub(in crate::federation) fn adopt_admission(&mut self, site: &str, since: UnixMs, log: &RoomLog) {
+        if let Some(admission) = self.admissions.get_mut(site) {
+            let first = log.history().iter().find(|logged| logged.written_at() >= since);
+            let history = first.map(|logged| Seq(logged.row.seq.0.saturating_sub(1)));
+            *admission = Admission { head: log.head(), last_at: log.last_at(), history, since: Some(since) };
+            self.has_changed = true;
+        }
+    }
+
+    /// On a standby: moves admissions past the message at `seq` if it is older, and follows the last one that they exclude.
+    /// The hub's offer passes its backlog, so the standby can learn of a site before it has the earlier messages.
+    pub(super) fn exclude_older(&mut self, seq: Seq, written_at: UnixMs, previous: Seq) {
+        for admission in self.admissions.values_mut().filter(|it| previous <= it.head && written_at < it.since()) {
+            admission.head = seq;
+            admission.history = None;
+            self.has_changed = true;
+        }
+    }
+
+    fn update_hubs(&mut self, permitted: &BTreeSet<Box<str>>, site: &Site) {
+        let hubs = site.peers.values().filter(|peer| peer.subscribe || peer.standby_of().is_some());
+        for hub in hubs.filter(|hub| permitted.contains(&hub.domain)) {
+            self.has_changed |= self.hubs.insert(hub.domain.clone(), false).is_none();
+        }
+        for (hub, has_departed) in &mut self.hubs {
+            *has_departed = is_gone(hub, site);
+        }
+    }
+
+    pub(in crate::federation) fn is_former_hub(&self, room: &BareJid) -> bool {
+        self.hubs.get(room.domain().as_str()) == Some(&true)
+    }
+
+    /// Whether `new` is on a hub, and `old` on a former one.
+    pub(in crate::federation) fn replaces_hub(&self, new: &BareJid, old: &BareJid) -> bool {
+        self.is_former_hub(old) && self.hubs.contains_key(new.domain().as_str())
+    }
+
+    /// Gives `site` the admission of the departed hub, whose place it has taken on the route to a room's members.
+    pub(in crate::federation) fn inherit(&mut self, site: &str) {
+        if let Some(departed) = self.departed {
+            self.readmit(site, departed);
+        }
+    }
+
+    /// Records that a permitted site has taken part since `earlier`, by another route.
+    pub(in crate::federation) fn readmit(&mut self, site: &str, earlier: Admission) {
+        if let Some(admission) = self.admissions.get_mut(site).filter(|admission| earlier.head < admission.head) {
+            *admission = earlier;
+            self.has_changed = true;
+        }
+    }
+
+    pub(in crate::federation) fn admission(&self, peer: &BareJid) -> Option<Admission> {
+        self.admissions.get(peer.domain().as_str()).copied()
+    }
+
+    /// Stores the changes along with a new log entry. Until the log grows, a reload derives the same state, so a quiet
+    /// room writes nothing.
+    pub(in crate::federation) fn on_append(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
+        if !self.admissions.is_empty() && self.epochs.last().is_none_or(|(epoch, _)| *epoch != info.epoch()) {
+            if self.epochs.len() >= MAX_EPOCHS {
+                self.epochs.remove(0);
+            }
+            self.epochs.push((info.epoch(), log.loaded_head()));
+            self.has_changed = true;
+        }
+        if std::mem::take(&mut self.has_changed) {
+            self.save(info.jid(), outbox);
+        }
+    }
+
+    /// `head` is the position of an entry that has just been logged.
+    pub(in crate::federation) fn track_withdrawal(&mut self, info: &RoomInfo, head: Seq) {
+        let is_withdrawn = info.shares().is_copy() && info.shares().source().is_none();
+        match (self.withdrawn.last_mut().filter(|(_, end)| end.is_none()), is_withdrawn) {
+            (None, true) => self.withdrawn.push((head, None)),
+            (Some((_, end)), false) => *end = Some(head),
+            _ => return,
+        }
+        if self.withdrawn.len() > MAX_WITHDRAWALS {
+            let (first, _) = self.withdrawn.remove(0);
+            self.withdrawn[0].0 = first;
+        }
+        self.has_changed = true;
+    }
+
+    /// The positions that this copy has logged while it was withdrawn, which its source never gets.
+    pub(in crate::federation) fn withdrawn_positions(&self) -> Vec<std::ops::Range<Seq>> {
+        self.withdrawn.iter().map(|(first, end)| *first..end.unwrap_or(Seq(u64::MAX))).collect()
+    }
+
+    /// Decodes a sequence id. Returns `None` if it belongs to another room, or to a destroyed room of the same address.
+    pub(super) fn locate(&self, info: &RoomInfo, log: &RoomLog, id: &str) -> Option<Located> {
+        let (epoch, seq) = info.keys().decode(id.trim_end_matches('-'))?;
+        // New entries reuse the positions of lost ones, but always in a later epoch.
+        let end_of_epoch = match self.epochs.iter().find(|(later, _)| *later > epoch) {
+            Some((_, before)) => *before,
+            None if epoch == info.epoch() => log.head(),
+            None => log.loaded_head(),
+        };
+        Some(if seq > end_of_epoch {
+            Located::LostAfter(end_of_epoch)
+        } else if id.ends_with('-') {
+            // The id is that of the first of two stanzas for one entry, such as a nickname change.
+            Located::At(Seq(seq.0.saturating_sub(1)))
+        } else {
+            Located::At(seq)
+        })
+    }
+
+    /// The position that the id `h` acknowledges, unless the id is foreign or its entry was lost.
+    pub(in crate::federation) fn acked_position(&self, info: &RoomInfo, log: &RoomLog, h: &str) -> Option<Seq> {
+        match self.locate(info, log, h)? {
+            Located::At(seq) => Some(seq),
+            Located::LostAfter(_) => None,
+        }
+    }
+
+    /// Returns true only once for each cut, although every peer reveals it.
+    pub(super) fn is_new_cut(&mut self, after: Seq) -> bool {
+        let is_new = self.announced_cut.replace(after) != Some(after);
+        self.has_changed |= is_new;
+        is_new
+    }
+}

@@ -1,0 +1,274 @@
+//! Decides after which log position a sync starts.
+//!
+//! A peer states what it has in three ways. `h` is the last id that it has from this room. `<seen/>` covers the
+//! messages that reached it by other routes. `behind` is the age of its newest message from upstream, and places a
+//! peer that has no usable `h`. Where these leave a doubt, the room resends, and the peer drops the duplicates.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::{BareJid, Jid};
+use warren_federation::wire::{Fmuc, Resumed};
+use warren_model::{Now, PeeringState, Seq, UnixMs};
+
+use super::lineage::{Admission, Located};
+use crate::federation::sequence::Claims;
+use crate::federation::{Peering, Topology};
+use crate::room::Room;
+use crate::state::RoomLog;
+
+/// The maximum number of log entries sent to a peer that requests the whole archive. The newest ones are sent.
+const MAX_FULL_ARCHIVE_ENTRIES: u64 = 50_000;
+/// How much earlier than `behind` the room starts, in addition to `ackTimeout`. It covers the join's time in transit
+/// and the error of the clocks.
+const TIME_MARGIN: Duration = Duration::from_mins(2);
+
+/// Where the response to a join starts.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::federation) struct Start {
+    /// The peer has the entries up to this position, or may not receive them. `None` if it gets the join history.
+    pub position: Option<Seq>,
+    /// The response continues the sequence after the join's `h`.
+    pub continues: bool,
+    /// The peer also has the entries that were logged before this time, whose positions are no longer in memory.
+    pub skip_before: Option<UnixMs>,
+    /// Whether the response holds all that a peer without a usable `h` has missed, if the room can tell.
+    pub is_complete: Option<bool>,
+}
+
+/// Judges one peer's statements about this room's log.
+#[derive(Clone, Copy)]
+pub(in crate::federation) struct Positions<'a> {
+    topology: Topology<'a>,
+    log: &'a RoomLog,
+    peer: &'a BareJid,
+    now: Now,
+}
+
+impl<'a> Positions<'a> {
+    pub(in crate::federation) fn of(room: &'a Room, peer: &'a BareJid) -> Self {
+        Self { topology: room.topology(), log: &room.log, peer, now: room.outbox.now() }
+    }
+}
+
+impl Positions<'_> {
+    /// Upstream side: whether to grant a join's request for the whole archive.
+    pub(in crate::federation) fn grants_full_archive(self, join: &Fmuc) -> bool {
+        let info = self.topology.info;
+        join.wants_full_archive
+            && self.topology.policy().shares_archive(self.peer)
+            && !info.config().archive_disabled
+            && !info.has_slow_link(self.peer)
+    }
+
+    /// Upstream side: places a join that was sent on behalf of `user`.
+    pub(in crate::federation) fn for_join(self, join: &Fmuc, user: Option<&Jid>) -> Start {
+        let confirmed = join.h.as_deref().and_then(|h| self.confirmed(h));
+        let is_full = self.grants_full_archive(join);
+        let oldest = is_full.then(|| Seq(self.log.head().0.saturating_sub(MAX_FULL_ARCHIVE_ENTRIES)));
+        // A replica needs its own users' messages sent back, and so does a room that recovers its archive.
+        let claims = self.claims(&join.seen, join.replica || is_full).with_hashes(join.newest.as_deref());
+        if let Some(base) = confirmed.max(oldest) {
+            let position = base.max(claims.position(base));
+            return Start { position: Some(position), continues: confirmed.is_some(), ..Start::default() };
+        }
+        if self.topology.state.conversation.is_some() {
+            // The join history would omit some of the messages that were written before the first connection.
+            return Start { position: Some(claims.position(Seq(0))), ..Start::default() };
+        }
+        match join.behind {
+            Some(behind) => self.after_time(&claims.only_known(), behind, user),
+            None if join.peering => {
+                let position = self.without_time(&claims, user);
+                let missed = join.waiting.map(|waiting| self.after_wait(&claims, waiting, user));
+                let default = position.unwrap_or_else(|| self.before_history());
+                missed
+                    .filter(|missed| missed.position < Some(default))
+                    .unwrap_or(Start { position, ..Start::default() })
+            }
+            None => Start::default(),
+        }
+    }
+
+    /// Upstream side: whether the peer has synced with this room before, and the log has none of its messages. If the
+    /// peer has sent some, a restore has lost them.
+    pub(in crate::federation) fn has_no_message_of_peer(self, join: &Fmuc) -> bool {
+        let Topology { info, state, .. } = self.topology;
+        let Some(located) = join.h.as_deref().and_then(|h| state.lineage.locate(info, self.log, h)) else {
+            return false;
+        };
+        // A room that has only deleted the peering may have messages whose ids it no longer keeps.
+        let can_tell = !state.seen.is_full() || matches!(located, Located::LostAfter(_));
+        can_tell && state.seen.first_from(self.peer).is_none()
+    }
+
+    /// Downstream side: if the peer is a standby that was rebuilt, the position after which it may have acknowledged
+    /// entries without passing them on. If it relayed only later ones, the preferred room's `<seen/>` would hide the gap.
+    fn before_loss_of_standby(self, resumed: &Resumed) -> Option<Seq> {
+        self.topology.policy().candidates_preferred_over(self.peer).next()?;
+        let peering = self.topology.state.peering(self.peer)?;
+        if peering.has_lost_its_data(resumed.session) { peering.acked_since() } else { None }
+    }
+
+    /// Downstream side: the position beyond which the peer's `<seen/>` proves nothing. A room that has used this one as
+    /// its standby may have relayed only its join history, which hides the earlier messages that no upstream room has.
+    pub(in crate::federation) fn seen_limit(self) -> Option<Seq> {
+        let Topology { info, state, .. } = self.topology;
+        let is_downstream = |room: &BareJid| state.is_peer(room) && !state.has_uplink_to(room);
+        if !state.peers().any(is_downstream) {
+            return None;
+        }
+        let acked = state.uplinks().map(|peering| peering.row().tx_acked).max()?;
+        // `state.seen` omits this room's own messages from before it was loaded, so the search below could miss them.
+        if !self.topology.policy().has_standby_uplink() || acked < self.log.loaded_head() {
+            return Some(acked);
+        }
+        // An upstream room does not acknowledge the messages that it has sent, and the next one does not need them.
+        let mut unacked = state.seen.arrivals().filter(|(_, seq, _)| *seq > acked);
+        let (_, first, _) = unacked.find(|&(origin, ..)| origin == info.jid() || is_downstream(origin))?;
+        Some(Seq(first.0.saturating_sub(1)))
+    }
+
+    /// Downstream side: the position up to which the upstream room has this room's entries, if its response tells.
+    pub(in crate::federation) fn for_response(
+        self,
+        resumed: &Resumed,
+        seen: &BTreeMap<BareJid, Box<str>>,
+        seen_limit: Option<Seq>,
+    ) -> Option<Seq> {
+        if self.topology.state.conversation.is_some() && resumed.h.is_none() {
+            // The neighbour's predecessor may have acknowledged any message without passing it on.
+            return Some(Seq(0));
+        }
+        if let Some(start) = self.before_loss_of_standby(resumed) {
+            return Some(self.claims(seen, false).position(start));
+        }
+        if resumed.has_nothing
+            && let Some(start) = self.topology.state.peering(self.peer).and_then(Peering::acked_since)
+        {
+            return Some(start);
+        }
+        let confirmed = resumed.h.as_deref().and_then(|h| self.confirmed(h));
+        let base = confirmed.or(self.acked()).filter(|_| !seen.is_empty());
+        let claimed = base.map(|base| self.claims(seen, false).position(base));
+        confirmed.max(claimed.map(|claimed| claimed.min(seen_limit.unwrap_or(claimed))))
+    }
+
+    /// Places a peer that was up to date with another room, or with an earlier state of this one, until `behind` ago.
+    /// Such a peer may name a message that is older than this room's log, so an unknown id proves nothing.
+    fn after_time(self, claims: &Claims<'_>, behind: Duration, user: Option<&Jid>) -> Start {
+        let topology = self.topology;
+        let since = self.now.wall.minus(behind);
+        let cutoff = self.cutoff(behind).minus(TIME_MARGIN);
+        let older = self.last_before(cutoff);
+        let base = older.unwrap_or_default();
+        let wanted = claims.position(self.owed_after().map_or(base, |owed| owed.min(base)));
+        let floor = self.floor(user);
+        // Before a standby has learned of a site, it may have logged only joins and settings.
+        let seen = &topology.state.seen;
+        let has_earlier_messages =
+            topology.info.primary().is_none() || seen.is_full() || seen.arrivals().any(|(_, seq, _)| seq <= floor);
+        let is_withheld = wanted < floor
+            && has_earlier_messages
+            && self.admission().is_none_or(|admission| admission.last_at > since);
+        let is_complete =
+            if is_withheld { Some(false) } else { topology.has_all_since(since, claims.newest_known().is_some()) };
+        Start {
+            position: Some(wanted.max(floor)),
+            continues: false,
+            skip_before: older.is_none().then_some(cutoff),
+            is_complete,
+        }
+    }
+
+    /// Places a peer whose first join has been delayed. It gets what it would have received without that delay.
+    fn after_wait(self, claims: &Claims<'_>, waiting: Duration, user: Option<&Jid>) -> Start {
+        let cutoff = self.cutoff(waiting);
+        let older = self.last_before(cutoff);
+        Start {
+            position: Some(claims.position(older.unwrap_or_default()).max(self.floor(user))),
+            skip_before: older.is_none().then_some(cutoff),
+            ..Start::default()
+        }
+    }
+
+    /// The time that is `age` plus `ackTimeout` ago. It counts from the expiry time, because a clock that has jumped
+    /// ahead would make every entry from before the jump seem too old to send.
+    fn cutoff(self, age: Duration) -> UnixMs {
+        let ack_timeout = self.topology.policy().peer_timers(self.peer).ack_timeout;
+        self.topology.info.site().expiry_time(self.now.wall).minus(age.saturating_add(ack_timeout))
+    }
+
+    /// The position of the last message that was logged before `cutoff`, if it is still in memory.
+    fn last_before(self, cutoff: UnixMs) -> Option<Seq> {
+        let in_history = self.log.history().iter().take_while(|logged| logged.row.at < cutoff).last();
+        self.topology.state.seen.last_before(cutoff).max(in_history.map(|logged| logged.row.seq))
+    }
+
+    /// Places a peer that has never had an upstream room, has lost its data, or runs an earlier release.
+    fn without_time(self, claims: &Claims<'_>, user: Option<&Jid>) -> Option<Seq> {
+        if claims.is_empty() {
+            return self.owed_after().filter(|owed| *owed < self.before_history());
+        }
+        let base = self.participation_start(user).or(claims.newest_known())?;
+        Some(claims.position(base).max(self.floor(user)))
+    }
+
+    fn claims<'a>(&'a self, seen: &'a BTreeMap<BareJid, Box<str>>, needs_own: bool) -> Claims<'a> {
+        Claims::new(self.topology.info, self.log, self.topology.state, self.peer, seen, needs_own)
+    }
+
+    /// The position that `h` stands for, unless the peer may not resume from there.
+    fn confirmed(self, h: &str) -> Option<Seq> {
+        let Topology { info, state, .. } = self.topology;
+        let (seq, floor) = match state.lineage.locate(info, self.log, h)? {
+            // A room that has never joined may know the id from a reply, so it gets no more than the join history.
+            Located::At(seq) if !state.is_peer(self.peer) => (seq, self.before_history()),
+            // A peer that holds a lost entry has everything before the cut.
+            Located::At(seq) | Located::LostAfter(seq) => {
+                let permitted = self.admission().map(|admission| admission.head);
+                (seq, [self.acked(), permitted].into_iter().flatten().fold(self.before_history(), Seq::min))
+            }
+        };
+        (seq >= floor).then_some(seq)
+    }
+
+    /// The position up to which entries are withheld from the peer, whatever it claims.
+    fn floor(self, user: Option<&Jid>) -> Seq {
+        let permitted = self.admission().map(|admission| admission.head);
+        [self.participation_start(user), permitted].into_iter().flatten().fold(self.before_history(), Seq::min)
+    }
+
+    /// A site may catch up on everything since it was permitted to take part, because it could have been joined all
+    /// that time. That does not hold in a room that hides its past from newcomers.
+    fn admission(self) -> Option<Admission> {
+        let config = self.topology.info.config();
+        if config.archive_disabled || config.history.max_messages == 0 {
+            return None;
+        }
+        self.topology.state.lineage.admission(self.peer)
+    }
+
+    /// The position from which this room knows the peer's site to have taken part, directly or through another peer.
+    fn participation_start(self, user: Option<&Jid>) -> Option<Seq> {
+        let Self { topology, peer, .. } = self;
+        let user = user.filter(|user| topology.policy().may_vouch(peer, user));
+        let occupant = user.and_then(|user| topology.occupant_via_other_peer(peer, user));
+        let evidence = [self.acked(), topology.state.seen.first_from(peer), occupant.map(|it| it.first_join_seq)];
+        Some(evidence.into_iter().flatten().min()?.min(self.before_history()))
+    }
+
+    fn acked(self) -> Option<Seq> {
+        self.topology.state.peering(self.peer).map(|peering| peering.row().tx_acked)
+    }
+
+    /// The position after which the room has kept messages for the peer. A downstream room that has left is owed none.
+    fn owed_after(self) -> Option<Seq> {
+        let peering = self.topology.state.peering(self.peer)?;
+        (peering.is_warren() && peering.state() != PeeringState::Idle).then_some(peering.row().tx_acked)
+    }
+
+    fn before_history(self) -> Seq {
+        self.log.position_before_history(self.topology.info, self.now)
+    }
+}

@@ -1,0 +1,143 @@
+//! Tracks the newest urgent messages, and each user's first reaction to them.
+//!
+//! Only the first reaction overtakes. A later one replaces its predecessor, and must therefore stay behind it. The rule
+//! also limits the early copies to one for each user and urgent message.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jid::Jid;
+use serde::{Deserialize, Serialize};
+use warren_model::fault::injected;
+use warren_model::{RecordRow, Seq, UnixMs};
+use warren_xmpp::{Content, ns};
+
+use super::PositionRecord;
+use super::candidates::{Candidate, family_of};
+use crate::feature::acknowledgement::{MAX_ACKNOWLEDGEMENT_BYTES, reaction_target};
+use crate::feature::urgent;
+use crate::federation::FederationState;
+use crate::federation::sequence::SequenceSender;
+use crate::payload::Message;
+use crate::render::contains;
+use crate::state::{DecodedRow, Outbox};
+
+const MAX_TARGETS: usize = 256;
+const MAX_TARGET_AGE: Duration = Duration::from_hours(7 * 24);
+const MAX_REACTIONS: usize = 1000;
+
+/// An urgent message. Unlike a [`Candidate`], it is also stored if no peer needs the message.
+#[derive(Debug, Serialize, Deserialize)]
+struct Target {
+    id: Box<str>,
+    at: UnixMs,
+}
+
+impl PositionRecord for Target {
+    const PREFIX: &str = "ack-target ";
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct Reaction {
+    candidate: Candidate,
+    may_overtake: bool,
+}
+
+impl PositionRecord for Reaction {
+    const PREFIX: &str = "ack ";
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Acknowledgements {
+    targets: BTreeMap<Seq, Target>,
+    reactions: BTreeMap<Seq, Reaction>,
+}
+
+impl Acknowledgements {
+    pub(super) fn restore(records: &[RecordRow]) -> Self {
+        Self { targets: Target::restore(records).collect(), reactions: Reaction::restore(records).collect() }
+    }
+
+    /// The newest come first, because a reloaded room does not know which of the older ones a peer has stored.
+    pub(super) fn candidates(&self) -> impl Iterator<Item = (&Seq, &Candidate)> {
+        self.reactions.iter().rev().filter(|(_, it)| it.may_overtake).map(|(seq, it)| (seq, &it.candidate))
+    }
+
+    pub(super) fn candidate(&self, seq: Seq) -> Option<&Candidate> {
+        self.reactions.get(&seq).map(|reaction| &reaction.candidate)
+    }
+
+    pub(super) fn contains(&self, seq: Seq) -> bool {
+        self.reactions.contains_key(&seq)
+    }
+
+    /// The position of the urgent message with this stanza id.
+    pub(super) fn target(&self, id: &str) -> Option<Seq> {
+        self.targets.iter().rfind(|(_, target)| *target.id == *id).map(|(seq, _)| *seq)
+    }
+
+    pub(super) fn set_turn(&mut self, seq: Seq, turn: Seq, outbox: &mut Outbox) {
+        if let Some(reaction) = self.reactions.get_mut(&seq) {
+            reaction.candidate.turn = Some(turn);
+            reaction.save(seq, outbox);
+        }
+    }
+
+    /// Deletes the old targets, and the reactions that precede all remaining ones.
+    fn expire(&mut self, now: UnixMs, outbox: &mut Outbox) {
+        while let Some(oldest) = self.targets.first_entry().filter(|it| now.since(it.get().at) > MAX_TARGET_AGE) {
+            Target::delete(oldest.remove_entry().0, outbox);
+        }
+        let first = self.targets.keys().next();
+        while let Some(oldest) = self.reactions.first_entry().filter(|it| first.is_none_or(|first| it.key() < first)) {
+            Reaction::delete(oldest.remove_entry().0, outbox);
+        }
+    }
+
+    fn has_family(&self, family: u64) -> bool {
+        self.reactions.values().any(|reaction| reaction.candidate.family == family)
+    }
+
+    /// Whether no reaction to the message at `target` can have been evicted.
+    fn is_complete_since(&self, target: Seq) -> bool {
+        self.reactions.len() < MAX_REACTIONS || self.reactions.range(..target).next().is_some()
+    }
+}
+
+impl FederationState {
+    /// Whether `id` names a recent urgent message, and the room has no record of a reaction to it by `user`.
+    pub(crate) fn awaits_acknowledgement(&self, user: &Jid, id: &str) -> bool {
+        let state = &self.early.acknowledgements;
+        state.target(id).is_some() && !state.has_family(family_of(Some(user), id))
+    }
+}
+
+impl SequenceSender<'_> {
+    /// Records a new urgent message, or a first reaction to one. Returns true for a reaction that may overtake.
+    pub(super) fn track_acknowledgements(&mut self, logged: &DecodedRow, message: &Message) -> bool {
+        let row = &logged.row;
+        if self.room.federation.conversation.is_some() || row.nick.is_empty() {
+            return false;
+        }
+        let state = &mut self.room.federation.early.acknowledgements;
+        state.expire(row.at, self.room.outbox);
+        let may_be_reaction = !state.targets.is_empty() && contains(&message.content, ns::REACTIONS.as_bytes());
+        let content = if may_be_reaction { Content::parse(&message.content).ok() } else { None };
+        let Some(id) = content.as_ref().and_then(reaction_target) else {
+            if urgent::is_urgent_bytes(&message.content) {
+                let target = Target { id: self.room.info.id_of(row), at: row.at };
+                target.insert(row.seq, &mut state.targets, MAX_TARGETS, self.room.outbox);
+            }
+            return false;
+        };
+        let Some(target) = state.target(&id) else { return false };
+        let family = family_of(row.jid.as_ref(), &id);
+        if state.has_family(family) && !injected(self.room.hooks.faults().later_reactions_overtake) {
+            return false;
+        }
+        let may_overtake = state.is_complete_since(target) && message.content.len() <= MAX_ACKNOWLEDGEMENT_BYTES;
+        let candidate = Candidate::new(self.room.info, row, message, family);
+        Reaction { candidate, may_overtake }.insert(row.seq, &mut state.reactions, MAX_REACTIONS, self.room.outbox);
+        may_overtake
+    }
+}
