@@ -231,9 +231,7 @@ impl<'a> Policy<'a> {
             .next()
             .filter(|_| self.config.owners.user_created.as_ref().is_some_and(|it| it.on_demand))
     }
-}
 
-impl<'a> Policy<'a> {
     /// Whether `peer` is on this hub's standby.
     pub fn is_own_standby(self, peer: &BareJid) -> bool {
         self.config_of(peer).is_some_and(PeerConfig::is_standby)

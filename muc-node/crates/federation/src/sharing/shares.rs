@@ -233,9 +233,7 @@ impl Shares {
         let standby = site.peers.values().find(|peer| peer.standby_of() == Some(&*hub.domain) && !peer.suspended)?;
         copy::address(source, CopyKind::Followed, &standby.domain, site)
     }
-}
 
-impl Shares {
     /// The latest version of the source's offer whose removals and bans are in effect.
     pub fn enforced_version(&self) -> Version {
         self.source.as_ref().map_or(Version::NONE, Source::version).max(self.restricted_at)
@@ -245,9 +243,7 @@ impl Shares {
     pub fn enforced_element(&self) -> El {
         element("copy").attr("offer", id_of(self.enforced_version()))
     }
-}
 
-impl Shares {
     pub fn can_queue_bans(&self, count: usize) -> bool {
         self.active_source().is_some_and(|source| source.queued_bans.len() + count <= MAX_QUEUED_BANS)
     }

@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::files::{Demand, Lane, Signal as FileSignal, Window};
-use warren_federation::{Record, wire};
+use warren_federation::{ReadId, Record, Site, wire};
 use warren_model::files::{FileId, FileQuery};
 use warren_model::{PeerConfig, Query, QueryResult, RecordRow};
 
@@ -36,7 +36,6 @@ use revisit::Retries;
 use serve::Requester;
 
 use super::{PeerEvent, PeerFeature};
-use crate::io::{ReadId, Site};
 use crate::reader::Reader;
 
 /// What the result of a store read is for.

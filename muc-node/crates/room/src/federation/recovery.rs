@@ -27,8 +27,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::Record;
 use warren_federation::archive::{self, Index, Piece, Response, Signal};
+use warren_federation::{ReadId, Record};
 use warren_model::gcra::Gcra;
 use warren_model::{Query, QueryResult, RecordRow, Seq};
 use warren_xmpp::broadcast::PeerClass;
@@ -41,7 +41,7 @@ use serve::Job;
 use session::Session;
 
 use super::PeerEvent;
-use crate::io::{Effect, ReadId};
+use crate::io::Effect;
 use crate::reader::Reader;
 use crate::recovery_call::Call;
 

@@ -26,11 +26,11 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::Record;
 use warren_federation::status::{
     Answer, Answers, Ledger, MIN_BACKLOG_STANZAS, Progress, Question, Report, Signal, State,
 };
 use warren_federation::wire::{self, Fmuc};
+use warren_federation::{ReadId, Record};
 use warren_model::{Direction, PeeringState, QueryResult, RecordRow, Seq};
 use warren_xmpp::{El, Head, Stanza, ns};
 
@@ -40,7 +40,6 @@ use review::Schedule;
 use routes::Routes;
 
 use super::{PeerEvent, PeerFeature, SyncStart};
-use crate::io::ReadId;
 use crate::state::{DecodedRow, Outbox};
 
 pub(super) use outage::Outages;

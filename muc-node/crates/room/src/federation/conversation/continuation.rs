@@ -9,7 +9,7 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_federation::sharing::copy::with_parents;
 use warren_federation::wire::conversation::{Delivery, Offer};
-use warren_federation::{Record, is_gone, wire};
+use warren_federation::{Record, Site, is_gone, wire};
 use warren_model::recovery::{MAX_DURATION, RoomProgress};
 use warren_model::{Affiliation, PeerConfig, RoomInstance, RoomRows, UnixMs, Vouch};
 use warren_xmpp::El;
@@ -17,7 +17,6 @@ use warren_xmpp::El;
 use super::gate::Verdict;
 use super::{Conversation, ConversationState, CopyState, route};
 use crate::federation::recovery::Gate;
-use crate::io::Site;
 use crate::recovery_call::{Call, Holding};
 
 /// Stands for an end that release 0.2.0 has created.

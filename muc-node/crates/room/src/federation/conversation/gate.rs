@@ -12,9 +12,7 @@ use warren_xmpp::{ChildRef, Content, El, IqType, Kind, Stanza, StanzaWriter, ns}
 use super::Conversation;
 use crate::feature::blocking::blocks;
 use crate::feature::conversation::bare_retraction;
-use crate::feature::message::sanitize_message;
-use crate::feature::subject_only;
-use crate::feature::transient::is_transient_message;
+use crate::feature::{is_transient_message, sanitize_message, subject_only};
 
 /// The limit on the waiting stanzas. Dropping further ones causes a resync.
 const MAX_WAITING_BYTES: usize = 1 << 20;

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use data_encoding::BASE64;
 use jid::{BareJid, Jid};
+use warren_federation::ReadId;
 use warren_model::{Query, QueryResult, Seq};
 use warren_xmpp::{Content, El, Head, IqType, MessageType, Stanza, StanzaWriter, ns};
 
 use super::gate::{ACCOUNT_TIMEOUT, Verdict};
 use super::{Conversation, ENDED};
 use crate::feature::retract;
-use crate::io::ReadId;
 use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::Payload;
 use crate::reader::Reader;

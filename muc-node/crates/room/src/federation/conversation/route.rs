@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use jid::BareJid;
+use warren_federation::Site;
 use warren_federation::wire::conversation::{Delivery, Offer};
 use warren_federation::wire::{self, Control, Fmuc};
 use warren_model::conversation::{is_conversation, next_site};
@@ -9,7 +10,6 @@ use warren_model::{FederationConfig, RemoteMembers, Uplink};
 use warren_xmpp::{PresenceType, Stanza, StanzaWriter};
 
 use crate::feature::conversation::addresses;
-use crate::io::Site;
 use crate::recovery_call::Call;
 
 /// The next copy of `room` towards each member, or `None` for a member of this site. Returns `None` if this site is

@@ -1,15 +1,15 @@
 //! Tells the parts about everything other than a peer's stanza. The order of the calls is the order of the room's output.
 
 use jid::BareJid;
+use warren_federation::Site;
 use warren_federation::peering::Event;
 use warren_federation::wire::Announcement;
 use warren_model::{Direction, PeeringState, RecordRow, RoomConfig, Row};
 
 use super::Federation;
 use crate::federation::PeerEvent;
-use crate::io::Site;
 
-impl<'a> Federation<'a> {
+impl Federation<'_> {
     /// Applies a change of the site's configuration or its list of peers.
     pub(crate) fn on_site_change(&mut self, old: &Site) {
         self.room.sender().joins().forbid_pauses_after_change(old);
@@ -117,9 +117,7 @@ impl<'a> Federation<'a> {
             self.room.joins().close_peering(&peer);
         }
     }
-}
 
-impl Federation<'_> {
     /// Passes an event to everything that keeps state about peers.
     pub(in crate::federation) fn notify_features(&mut self, event: PeerEvent<'_>) {
         self.room.offers().on_peer_event(event);
@@ -140,9 +138,7 @@ impl Federation<'_> {
         self.room.peer_features.recoveries.on_peer_event(event);
         self.room.announcements().on_peer_event(event);
     }
-}
 
-impl Federation<'_> {
     /// Continues the work that does not depend on occupants. Called after each input.
     pub(crate) fn continue_background_work(&mut self) {
         self.room.sequence().end_overflowing_peerings();

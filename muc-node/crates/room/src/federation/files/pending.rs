@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::PeeringEvent;
 use warren_federation::files::{Demand, Download, Lane, Limits, TransferFailure, Window};
+use warren_federation::{PeeringEvent, ReadId};
 use warren_model::Seq;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState, Variant};
 
 use super::{Purpose, Transfers};
 use crate::command::{Error, Impact};
 use crate::federation::PeerFeature;
-use crate::io::{Effect, ReadId};
+use crate::io::Effect;
 
 /// The room lists no further files while it has this many in memory.
 const MAX_LISTED_FILES: usize = 256;

@@ -3,12 +3,12 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use jid::BareJid;
+use warren_federation::ReadId;
 use warren_federation::files::{Absence, Demand, FileAccess, Get, Lane, Request, Response, Signal};
 use warren_model::files::{FileId, FileQuery, FileRow, FileState};
 
 use super::{Purpose, Transfers};
 use crate::federation::PeerFeature;
-use crate::io::ReadId;
 
 /// Further requests are dropped, and the peer recovers as from a loss.
 const MAX_QUEUED_REQUESTS: usize = 16;

@@ -148,9 +148,7 @@ impl Joins<'_> {
         }
         self.leave_unneeded_uplinks();
     }
-}
 
-impl Joins<'_> {
     /// Records the delays on the links to peers, which postpone the timeouts of their peerings.
     pub(crate) fn on_link_activity(&mut self, links: Vec<(BareJid, LinkActivity)>) {
         for (peer, activity) in links {

@@ -13,14 +13,13 @@ mod outdated;
 mod precedence;
 
 use jid::BareJid;
-use warren_federation::Loss;
 use warren_federation::peering::Event;
+use warren_federation::{Loss, Site};
 use warren_model::PeeringState;
 
 use super::extensions::offers_files;
 use super::{JoinSender, Joins};
 use crate::federation::{PeerEvent, Peering, Topology};
-use crate::io::Site;
 use crate::payload::{Payload, Unlisting};
 use crate::room::Room;
 use crate::state::DecodedRow;

@@ -10,8 +10,7 @@ use warren_model::{Direction, Flavour, PeeringState, Seq};
 use warren_xmpp::{El, Stanza, ns};
 
 use super::{JoinSender, Joins, throttle};
-use crate::federation::repair::Positions;
-use crate::federation::repair::Start;
+use crate::federation::repair::{Positions, Start};
 use crate::federation::{PeerEvent, Peering, SyncStart, Topology, presence, sequence};
 use crate::notice;
 use crate::payload::HistoryLimits;

@@ -9,6 +9,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_federation::Site;
 use warren_federation::peering::Event;
 use warren_federation::wire::{self, Announcement, SummaryOffer};
 use warren_model::conversation::is_conversation;
@@ -17,7 +18,6 @@ use warren_xmpp::Content;
 
 use super::{Presence, PresenceSender};
 use crate::federation::{FederationState, Peering, Topology};
-use crate::io::Site;
 use crate::payload::Message;
 
 const TOTAL_INTERVAL: Duration = Duration::from_mins(1);

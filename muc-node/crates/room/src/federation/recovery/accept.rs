@@ -18,9 +18,9 @@ use super::Recovery;
 use super::pull::Pull;
 use super::session::Session;
 use crate::feature::blocking::blocks;
-use crate::feature::message::{self, sanitize_message};
-use crate::feature::moderate::{Moderation, moderation_notice};
-use crate::feature::{MAX_REASON_CHARS, retract, subject_only};
+use crate::feature::{
+    MAX_REASON_CHARS, Moderation, message, moderation_notice, retract, sanitize_message, subject_only,
+};
 use crate::federation::presence;
 use crate::federation::sequence::FileSource;
 use crate::payload::{Message, Payload};

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::is_gone;
 use warren_federation::sharing::{CopyKind, Shares, copy};
 use warren_federation::wire::Fmuc;
+use warren_federation::{Site, is_gone};
 use warren_model::conversation::is_conversation;
 use warren_model::recovery::RoomProgress;
 use warren_model::rows::Tombstone;
@@ -17,7 +17,6 @@ use super::{Gate, Recovery};
 use crate::feature::create::user_created_config;
 use crate::federation::conversation;
 use crate::federation::sharing::{self, Offers};
-use crate::io::Site;
 use crate::recovery_call::{Call, Holding};
 use crate::room::Room;
 

@@ -6,16 +6,14 @@ use std::time::Duration;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_federation::archive::{Allowance, Key, Range, Signal};
-use warren_federation::{Record, Version};
+use warren_federation::{Record, Site, Version};
 use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Query, Seq, UnixMs};
 
-use super::Recoveries;
 use super::session::Session;
-use super::{Gate, Purpose, Recovery};
+use super::{Gate, Purpose, Recoveries, Recovery};
 use crate::io::Effect;
-use crate::io::Site;
 use crate::recovery_call::Call;
 
 /// Further refused entries are only counted, and stay counted if another source supplies them.

@@ -10,8 +10,7 @@ use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::{Removal, RemovalSender};
-use crate::feature::moderate::{Moderation, moderation_notice};
-use crate::feature::{MAX_REASON_CHARS, affiliation, leave};
+use crate::feature::{MAX_REASON_CHARS, Moderation, affiliation, leave, moderation_notice};
 use crate::federation::presence;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 use crate::payload::{Cause, Leave};

@@ -10,14 +10,13 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
-use warren_federation::Record;
 use warren_federation::wire::{self, BanSignal};
+use warren_federation::{Record, Site};
 use warren_model::{Affiliation, Now, RecordRow, RemoteKick, UnixMs};
 
 use super::RemovalSender;
 use crate::feature::affiliation::entry_applies_to;
 use crate::federation::Topology;
-use crate::io::Site;
 use crate::state::Outbox;
 
 /// The maximum number of remembered bans. The oldest one is forgotten first, and learned again at the user's next join.

@@ -5,10 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::{Record, is_gone};
+use warren_federation::{Record, Site, is_gone};
 use warren_model::{Epoch, RecordRow, Seq, UnixMs};
 
-use crate::io::Site;
 use crate::state::{Outbox, RoomInfo, RoomLog, RoomView};
 
 /// A restore is recognised until the room has been written in this many later epochs.

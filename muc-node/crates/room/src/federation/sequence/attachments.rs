@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use jid::{BareJid, Jid};
+use warren_federation::Site;
 use warren_model::files::{FileChange, FileId};
 use warren_model::{LogKind, Row};
 use warren_xmpp::{Content, El};
@@ -10,7 +11,6 @@ use warren_xmpp::{Content, El};
 use super::Sequence;
 use crate::attachment;
 use crate::federation::Topology;
-use crate::io::Site;
 use crate::payload::Payload;
 use crate::state::DecodedRow;
 

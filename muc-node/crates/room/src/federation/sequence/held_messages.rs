@@ -10,14 +10,13 @@ use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use warren_federation::wire::{self, Fmuc, Outcome};
-use warren_federation::{Policy, Record, origin_time};
+use warren_federation::{Policy, ReadId, Record, origin_time};
 use warren_model::{LogKind, LogRow, Query, QueryResult, RecordRow, Row, Seq, UnixMs};
 use warren_xmpp::{Content, Head, MessageType, Stanza};
 
 use super::Sequence;
-use crate::feature::moderate::Moderation;
+use crate::feature::Moderation;
 use crate::federation::Topology;
-use crate::io::ReadId;
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
 use crate::render::delay;

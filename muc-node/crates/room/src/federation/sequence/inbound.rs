@@ -12,10 +12,7 @@ use warren_xmpp::{Content, MessageType, Stanza, ns};
 
 use super::{Sequence, replica};
 use crate::feature::acknowledgement::needs_no_voice;
-use crate::feature::message::{self, sanitize_message};
-use crate::feature::moderate::Moderation;
-use crate::feature::subject_only;
-use crate::feature::transient::{self, is_transient_message};
+use crate::feature::{Moderation, is_transient_message, message, sanitize_message, subject_only, transient};
 use crate::federation::{Peering, presence};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Nick, RoomView};

@@ -13,8 +13,7 @@ use warren_model::{LogKind, Seq, UnixMs};
 use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::{Sequence, SequenceSender};
-use crate::feature::moderate::Moderation;
-use crate::feature::webhook;
+use crate::feature::{Moderation, webhook};
 use crate::federation::Peering;
 use crate::federation::render::{self, PresenceOptions};
 use crate::payload::{Leave, Message, NickChange, Payload, RoleChange};

@@ -15,9 +15,9 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::Loss;
 use warren_federation::peering::Event;
 use warren_federation::wire::{self, Fmuc};
+use warren_federation::{Loss, ReadId, Site};
 use warren_model::files::FileId;
 use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq, UnixMs};
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
@@ -27,7 +27,6 @@ use super::{Sequence, SequenceSender};
 use crate::feature::{self, message};
 use crate::federation::{Peering, Topology};
 use crate::ids::MessageDigest;
-use crate::io::{ReadId, Site};
 use crate::render::delay;
 use crate::state::{Delivery, Nick, Occupants, RoomInfo, has_elapsed};
 

@@ -7,8 +7,8 @@ use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, n
 
 use super::receipts::Envelope;
 use super::{Sequence, SequenceSender};
-use crate::feature::message::sanitize_message;
-use crate::feature::private::{self, NOT_ALLOWED as NO_PRIVATE_MESSAGES, PrivateMessage};
+use crate::feature::private::{self, NO_PRIVATE_MESSAGES, NOT_ALLOWED, PrivateMessage};
+use crate::feature::sanitize_message;
 use crate::payload::Leave;
 use crate::state::{Home, Nick, Occupant, Refusal};
 

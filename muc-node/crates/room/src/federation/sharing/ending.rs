@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::Version;
 use warren_federation::peering::Event;
 use warren_federation::sharing::copy::{kind_at, on_demand_upstream};
 use warren_federation::sharing::terms::Assembly;
@@ -15,6 +14,7 @@ use warren_federation::sharing::{
     version_of,
 };
 use warren_federation::wire::{self, Control, Fmuc};
+use warren_federation::{Site, Version};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::rows::Tombstone;
@@ -25,7 +25,7 @@ use super::Sharing;
 use super::offers::is_final;
 use crate::feature::{config, destroy};
 use crate::federation::conversation;
-use crate::io::{Deletion, Site};
+use crate::io::Deletion;
 use crate::notice::{self, NoticeKind};
 use crate::state::DecodedRow;
 

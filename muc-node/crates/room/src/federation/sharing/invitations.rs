@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
+use warren_federation::Site;
 use warren_federation::sharing::terms::{Invitation, MAX_INVITATIONS};
 use warren_federation::sharing::{CopyKind, MAX_REASON_CHARS, copy, element, truncate};
 use warren_model::peer::route_to;
@@ -15,7 +16,6 @@ use super::Sharing;
 use super::all_sites::IS_MOVING;
 use crate::feature::{affiliation, config, invite};
 use crate::federation::Topology;
-use crate::io::Site;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// The peer through which `user` is reached.

@@ -3,6 +3,7 @@
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
+use warren_federation::Site;
 use warren_federation::sharing::terms::{self, Assembly};
 use warren_federation::sharing::{
     CopyKind, Entry, Header, MAX_REASON_CHARS, Part, copy, created_element, element, truncate,
@@ -16,7 +17,6 @@ use super::invitations::next_site;
 use super::offers::is_final;
 use crate::feature::config;
 use crate::federation::recovery;
-use crate::io::Site;
 use crate::notice::{self, NoticeKind};
 
 const REQUEST_ID: &str = "move";

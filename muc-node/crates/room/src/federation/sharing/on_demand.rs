@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
+use warren_federation::Site;
 use warren_federation::sharing::copy::on_demand_upstream;
 use warren_model::{
     FederationConfig, LogKind, OwnersConfig, PeeringState, RemoteMembers, RoomConfig, Seq, Uplink, UserCreated,
@@ -24,7 +25,7 @@ use super::Sharing;
 use super::form_fields::shared_with_field;
 use crate::feature::{conference_info, destroy, disco_node};
 use crate::federation::{Peering, Topology};
-use crate::io::{Deletion, Site};
+use crate::io::Deletion;
 use crate::payload::{Cause, Leave};
 use crate::state::{DecodedRow, RoomInfo, RoomLog};
 

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use warren_federation::ReadId;
 use warren_federation::status::FileStatus;
 use warren_model::files::{FileId, FileQuery, FileState};
 use warren_model::{Query, QueryResult, RoomId};
 
-use crate::io::ReadId;
 use crate::reader::Reader;
 use crate::state::Outbox;
 

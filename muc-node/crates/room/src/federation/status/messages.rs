@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::Record;
+use warren_federation::{ReadId, Record};
 use warren_model::files::FileId;
 use warren_model::{ArchiveRef, LogKind, Query, QueryResult, RoomId, Seq};
 use warren_xmpp::Content;
@@ -13,7 +13,6 @@ use warren_xmpp::Content;
 use crate::feature::urgent::is_urgent_bytes;
 use crate::federation::FederationState;
 use crate::federation::sequence::digest;
-use crate::io::ReadId;
 use crate::payload::Payload;
 use crate::reader::Reader;
 use crate::state::{DecodedRow, Outbox, RoomLog};

@@ -1,6 +1,7 @@
 //! Erases a peer's user from the room log, one page at a time. A reloaded room starts again, which is harmless.
 
 use jid::BareJid;
+use warren_federation::ReadId;
 use warren_federation::wire::SiteState;
 use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
 
@@ -9,7 +10,6 @@ use crate::erasure::Erasure;
 use crate::feature::erase::{self, PAGE_ROWS, Pass};
 use crate::federation::Topology;
 use crate::federation::removal::Removal;
-use crate::io::ReadId;
 use crate::payload::Payload;
 use crate::reader::Reader;
 use crate::store_tools::Author;

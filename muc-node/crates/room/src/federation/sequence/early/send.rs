@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::Record;
 use warren_federation::wire::{self, EarlyOffer, EarlySignal};
+use warren_federation::{ReadId, Record};
 use warren_model::{PeeringState, Query, QueryResult, RoomInstance, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, ns};
@@ -16,7 +16,6 @@ use super::arrivals::MAX_ARRIVALS;
 use super::candidates::{Candidate, Priority};
 use crate::federation::sequence::SequenceSender;
 use crate::federation::{Peering, render};
-use crate::io::ReadId;
 use crate::payload::Payload;
 use crate::reader::Reader;
 use crate::state::DecodedRow;

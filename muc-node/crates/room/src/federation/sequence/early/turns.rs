@@ -5,15 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
-use warren_federation::Gap;
 use warren_federation::wire::{self, EarlySignal};
+use warren_federation::{Gap, ReadId};
 use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
 use warren_xmpp::{El, MessageType, StanzaWriter, ns};
 
 use crate::catchup;
 use crate::federation::sequence::{Sequence, SequenceSender};
 use crate::federation::{Peering, render};
-use crate::io::ReadId;
 use crate::payload::{Message, Payload, Turn};
 use crate::reader::Reader;
 use crate::state::{DecodedRow, Target};

@@ -4,14 +4,13 @@
 use jid::Jid;
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use warren_federation::Record;
+use warren_federation::{ReadId, Record};
 use warren_model::{ArchiveRef, LogKind, LogRow, Now, Query, QueryResult, RecordRow, Row, Seq, UnixMs};
 use warren_xmpp::{Content, Head, MessageType, Stanza};
 
 use super::{MAX_TIMED_OUT_MESSAGES, PendingMessage, ReplicaQueue, replica_timeouts};
 use crate::feature::{repeats, subject_only};
 use crate::federation::sequence::{Sequence, SequenceSender};
-use crate::io::ReadId;
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
 use crate::state::{Entry, Outbox};
