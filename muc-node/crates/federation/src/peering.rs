@@ -15,6 +15,7 @@ mod numbering;
 mod parts;
 mod pause;
 mod plain;
+mod roster;
 mod sequence;
 mod state;
 mod sync;
@@ -31,9 +32,10 @@ use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, Seq, UnixM
 use warren_xmpp::broadcast::LinkActivity;
 
 use health::Health;
-use numbering::Numbering;
-use parts::{PeerOptions, ReceiveState, Reconnect, RosterSync, SendState};
+use parts::{PeerOptions, Reconnect};
 use pause::Pause;
+use roster::RosterSync;
+use sequence::{ReceiveState, SendState};
 use unnumbered::Guesses;
 
 use crate::wire::Extensions;
@@ -42,9 +44,8 @@ use crate::{Loss, PeerClock, has_elapsed};
 pub use event::{Action, Event, PeeringContext};
 pub use gap_ledger::Gaps;
 pub use health::Surroundings;
-pub use numbering::Response;
-pub use parts::DeferredResponse;
-pub use sequence::SequenceCheck;
+pub use numbering::{Numbering, Response};
+pub use sequence::{DeferredResponse, SequenceCheck};
 pub use sync::JoinRequest;
 pub use unvouched::Roster;
 
@@ -66,15 +67,15 @@ pub struct Peering<S = ()> {
     /// When the current state was entered.
     state_entered_at: Duration,
     reconnect: Reconnect,
-    send: SendState,
-    receive: ReceiveState,
-    roster: RosterSync,
-    numbering: Numbering,
+    pub send: SendState,
+    pub receive: ReceiveState,
+    pub roster: RosterSync,
+    pub numbering: Numbering,
     guesses: Guesses,
     options: PeerOptions,
-    health: Health,
+    pub health: Health,
     link: LinkActivity,
-    gaps: Gaps,
+    pub gaps: Gaps,
     pause: Pause,
     pub extensions: Extensions,
     /// The site's offer of files has changed while a join was unanswered.
@@ -338,7 +339,7 @@ impl<S: Default> Peering<S> {
         if self.clock_deadline(timers).is_some_and(|at| at <= now) {
             actions.push(Action::MeasureClock);
         }
-        if self.gap_deadline().is_some_and(|at| at <= now) {
+        if self.gaps.gap_deadline().is_some_and(|at| at <= now) {
             actions.push(Action::PostGapNotices);
         }
         if self.retry_deadline(timers).is_some_and(|at| at <= now) {
@@ -418,7 +419,7 @@ impl<S: Default> Peering<S> {
     fn set_state(&mut self, state: PeeringState, now: Now) {
         self.state_entered_at = now.mono;
         self.pause = Pause::None;
-        self.end_backlog();
+        self.roster.end_backlog();
         if matches!(state, PeeringState::Up | PeeringState::Idle) {
             self.reconnect.retry_at = None;
         }

@@ -5,8 +5,7 @@ use std::time::Duration;
 use warren_model::gcra::Expiring;
 use warren_model::{Direction, PeerTimers, PeeringState};
 
-use super::parts::DeferredResponse;
-use super::{Peering, SLOW_LINK_RATE};
+use super::Peering;
 
 /// The longest time for which a peer's occupants are kept during announced maintenance.
 const MAX_MAINTENANCE_DURATION: Duration = Duration::from_hours(24);
@@ -20,7 +19,7 @@ impl<S: Default> Peering<S> {
         let timeouts = [self.ack_deadline(timers), self.progress_deadline(timers), self.retry_deadline(timers), grace];
         timeouts
             .into_iter()
-            .chain([self.receive.ack_at, self.send.next_page_at, self.gap_deadline(), deferred, refusal])
+            .chain([self.receive.ack_at, self.send.next_page_at, self.gaps.gap_deadline(), deferred, refusal])
             .chain([self.clock_deadline(timers)])
             .flatten()
             .min()
@@ -54,11 +53,6 @@ impl<S: Default> Peering<S> {
         Some(at + waits_from.saturating_sub(since))
     }
 
-    /// Records that a missed message has arrived from the peer.
-    pub fn record_catch_up(&mut self, now: Duration) {
-        self.receive.catch_up_at = now;
-    }
-
     /// When the peer's catch-up has started, or last delivered a message.
     pub fn last_catch_up_at(&self) -> Duration {
         self.receive.catch_up_at.max(self.state_entered_at)
@@ -67,11 +61,6 @@ impl<S: Default> Peering<S> {
     /// Whether the peering has been lost for so long that its occupants are removed.
     pub fn has_outlasted_grace(&self, timers: PeerTimers, now: Duration) -> bool {
         self.occupant_removal_deadline(timers).is_some_and(|at| at <= now)
-    }
-
-    /// Records that a current message has arrived from the peer.
-    pub fn record_live_message(&mut self, now: Duration) {
-        self.roster.live_since.get_or_insert(now);
     }
 
     /// When the peer's occupants will be removed if the peering has not recovered by then. Returns `None` while the
@@ -110,21 +99,6 @@ impl<S: Default> Peering<S> {
             && self.row.direction == Direction::Downlink
             && self.is_warren()
             && !self.roster.stale.is_empty()
-    }
-
-    /// Stores a postponed response to the peer's join, with the time at which to send it. `None` cancels it.
-    pub fn set_deferred(&mut self, deferred: Option<(Duration, DeferredResponse)>) {
-        self.send.deferred = deferred;
-    }
-
-    pub fn take_deferred(&mut self) -> Option<DeferredResponse> {
-        self.send.deferred.take().map(|(_, response)| response)
-    }
-
-    /// Records that `bytes` of join traffic, such as an occupant list or history, were sent over a low-bandwidth
-    /// connection. The timeouts for the peer's reply start only once the peer has had time to read those bytes.
-    pub fn record_bulk_transfer(&mut self, bytes: usize, now: Duration) {
-        self.send.bulk_transfer.charge(bytes, SLOW_LINK_RATE, now);
     }
 
     /// Records that a stanza arrived from the peer.

@@ -17,22 +17,9 @@ pub(super) enum Backlog {
 }
 
 impl<S: Default> Peering<S> {
-    /// Downstream side: whether the peering is up, and the response to the join is still arriving.
-    pub fn awaits_backlog(&self) -> bool {
-        self.roster.backlog.is_some()
-    }
-
     /// Downstream side: whether the response to the join has started, and its subject has not arrived.
     pub fn is_receiving_response(&self) -> bool {
-        self.row.state == PeeringState::Syncing || self.awaits_backlog()
-    }
-
-    pub fn end_backlog(&mut self) {
-        self.roster.backlog = None;
-    }
-
-    pub fn set_priority_acks(&mut self, is_enabled: bool) {
-        self.receive.has_priority_acks = is_enabled;
+        self.row.state == PeeringState::Syncing || self.roster.awaits_backlog()
     }
 
     /// Whether acknowledgements must pass this room's queued stanzas, so that the peer's catch-up does not stall.

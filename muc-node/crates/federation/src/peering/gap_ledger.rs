@@ -7,7 +7,7 @@ use std::time::Duration;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::backlog::DeletedBacklog;
-use warren_model::{Direction, LogRow, Seq, UnixMs};
+use warren_model::{Direction, LogRow, PeeringRow, Seq, UnixMs};
 
 use super::Peering;
 use super::deletions::Deletions;
@@ -44,6 +44,22 @@ pub struct Gaps {
 
 impl Record for Gaps {
     const KIND: &str = "gaps";
+}
+
+impl Gaps {
+    pub(super) fn gap_status(&self) -> Option<GapStatus> {
+        self.latest.map(|(direction, at)| GapStatus::Final(direction, at))
+    }
+
+    pub fn acked_since(&self) -> Option<Seq> {
+        self.acked_since
+    }
+
+    /// When the next notice is due.
+    pub(super) fn gap_deadline(&self) -> Option<Duration> {
+        let all = self.directions.iter().chain([&self.elsewhere]);
+        all.filter(|reports| reports.pending.is_some()).map(|reports| reports.next_notice).min()
+    }
 }
 
 /// The gaps in one direction.
@@ -109,6 +125,37 @@ impl<S: Default> Peering<S> {
         }
     }
 
+    /// Whether the peer needed deleted entries that are not in the store's record. `missing` are the ranges that `page`
+    /// lacks, each given by the positions just before and just after it.
+    pub fn has_untracked_gap(&self, mut missing: impl Iterator<Item = (Seq, Seq)>, page: &[LogRow]) -> bool {
+        let is_skipped = |seq| page.iter().any(|row| row.seq == seq && self.send.skips(row));
+        missing.any(|(after, before)| after < self.gaps.untracked_through && !is_skipped(before))
+    }
+
+    /// Frees the oldest ranges of acknowledged entries.
+    pub(super) fn forget_acked_rows(&mut self) {
+        self.gaps.deletions.forget_through(self.row.tx_acked);
+    }
+
+    /// Stores the ranges of the entries in transit, because retention may delete them before the peer returns.
+    pub fn save_rows_in_transit(&self, outbox: &mut impl Writer) {
+        if self.gaps.deletions.has_range_after(self.row.tx_acked) {
+            self.gaps.save(&self.row.peer, outbox);
+        }
+    }
+
+    pub fn gap_ledger(&mut self) -> GapLedger<'_> {
+        GapLedger { row: &mut self.row, gaps: &mut self.gaps }
+    }
+}
+
+/// Changes the gaps of a peering, and stores each change.
+pub struct GapLedger<'a> {
+    row: &'a mut PeeringRow,
+    gaps: &'a mut Gaps,
+}
+
+impl GapLedger<'_> {
     pub fn record_gap(&mut self, direction: GapDirection, gap: Gap, outbox: &mut impl Writer) {
         let reports = &mut self.gaps.directions[direction as usize];
         let Some(new) = reports.new_part(gap) else { return };
@@ -143,10 +190,6 @@ impl<S: Default> Peering<S> {
         }
     }
 
-    pub(super) fn gap_status(&self) -> Option<GapStatus> {
-        self.gaps.latest.map(|(direction, at)| GapStatus::Final(direction, at))
-    }
-
     /// Lets the peer's position move back to `position`, for example after it was restored. Retention may have deleted
     /// entries since then without recording that.
     pub fn rewind(&mut self, position: Seq, outbox: &mut impl Writer) {
@@ -155,13 +198,6 @@ impl<S: Default> Peering<S> {
             self.row.tx_acked = position;
             self.gaps.save(&self.row.peer, outbox);
         }
-    }
-
-    /// Whether the peer needed deleted entries that are not in the store's record. `missing` are the ranges that `page`
-    /// lacks, each given by the positions just before and just after it.
-    pub fn has_untracked_gap(&self, mut missing: impl Iterator<Item = (Seq, Seq)>, page: &[LogRow]) -> bool {
-        let is_skipped = |seq| page.iter().any(|row| row.seq == seq && self.skips(row));
-        missing.any(|(after, before)| after < self.gaps.untracked_through && !is_skipped(before))
     }
 
     /// Records a page that the catch-up has read after `cursor`. Returns the gap that precedes the page, if any.
@@ -175,7 +211,7 @@ impl<S: Default> Peering<S> {
         let deletions = &mut self.gaps.deletions;
         let gap = deleted.and_then(|deleted| deletions.gap_after(deleted, cursor, cursor_at));
         let after = deleted.map_or(cursor, |deleted| deleted.last_seq.max(cursor));
-        deletions.record_rows(&self.row, (after, page.last().map_or(after, |row| row.seq)), page);
+        deletions.record_rows(self.row, (after, page.last().map_or(after, |row| row.seq)), page);
         if deleted.is_some_and(|deleted| deletions.add_checkpoint(deleted)) {
             self.gaps.save(&self.row.peer, outbox);
         }
@@ -185,7 +221,7 @@ impl<S: Default> Peering<S> {
     /// Records the log positions `after + 1..=through`, which the peer may receive without acknowledging them. `rows`
     /// must include all messages among them, in log order.
     pub fn record_rows(&mut self, (after, through): (Seq, Seq), rows: &[LogRow]) {
-        self.gaps.deletions.record_rows(&self.row, (after, through), rows);
+        self.gaps.deletions.record_rows(self.row, (after, through), rows);
     }
 
     /// Called before an acknowledgement is recorded. A restored upstream room may need all entries again.
@@ -194,28 +230,6 @@ impl<S: Default> Peering<S> {
             self.gaps.acked_since = Some(self.row.tx_acked);
             self.gaps.save(&self.row.peer, outbox);
         }
-    }
-
-    pub fn acked_since(&self) -> Option<Seq> {
-        self.gaps.acked_since
-    }
-
-    /// Frees the oldest ranges of acknowledged entries.
-    pub(super) fn forget_acked_rows(&mut self) {
-        self.gaps.deletions.forget_through(self.row.tx_acked);
-    }
-
-    /// Stores the ranges of the entries in transit, because retention may delete them before the peer returns.
-    pub fn save_rows_in_transit(&self, outbox: &mut impl Writer) {
-        if self.gaps.deletions.has_range_after(self.row.tx_acked) {
-            self.gaps.save(&self.row.peer, outbox);
-        }
-    }
-
-    /// When the next notice is due.
-    pub(super) fn gap_deadline(&self) -> Option<Duration> {
-        let all = self.gaps.directions.iter().chain([&self.gaps.elsewhere]);
-        all.filter(|reports| reports.pending.is_some()).map(|reports| reports.next_notice).min()
     }
 
     /// Takes the gap whose notice is due at `now`.

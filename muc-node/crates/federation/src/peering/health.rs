@@ -140,10 +140,6 @@ fn repeat_timeout(timers: PeerTimers) -> Duration {
 }
 
 impl<S: Default> Peering<S> {
-    pub fn health_mut(&mut self) -> &mut Health {
-        &mut self.health
-    }
-
     /// Whether the peer has occupants whom this room refuses because of its `vouch` setting.
     pub fn has_unvouched_users(&self) -> bool {
         !self.health.refused_here.is_empty()
@@ -165,7 +161,7 @@ impl<S: Default> Peering<S> {
             bytes_sent,
             bytes_received,
             clock_offset_ms: if self.row.state == PeeringState::Up { self.clock.offset_ms() } else { 0 },
-            gap: self.gap_status(),
+            gap: self.gaps.gap_status(),
         }
     }
 

@@ -15,7 +15,7 @@ use crate::Loss;
 const MAX_POSTPONED_TIMEOUTS: u32 = 10;
 /// How often a paused catch-up checks whether the link has taken its last page. It applies to peers without Warren's
 /// extensions, which send no acknowledgements.
-const PAGE_POLL_INTERVAL: Duration = Duration::from_millis(100);
+pub(super) const PAGE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl<S: Default> Peering<S> {
     pub fn record_link_activity(&mut self, activity: LinkActivity) {
@@ -45,17 +45,12 @@ impl<S: Default> Peering<S> {
         (!self.is_warren() && self.row.state == PeeringState::Up).then(|| last_write.max(self.state_entered_at))
     }
 
-    /// Pauses the catch-up until the link has taken the page that was just sent.
-    pub fn await_page_written(&mut self, now: Duration) {
-        self.send.next_page_at = Some(now + PAGE_POLL_INTERVAL);
-    }
-
     pub(super) fn poll_next_page(&mut self, now: Duration, actions: &mut SmallVec<[Action; 4]>) {
         if self.send.next_page_at.take_if(|at| *at <= now).is_none() {
             return;
         }
         if self.is_link_blocked(now) {
-            self.await_page_written(now);
+            self.send.await_page_written(now);
         } else {
             actions.push(Action::ContinueCatchUp);
         }

@@ -14,7 +14,7 @@ use super::Peering;
 const FIRST_NUMBERS: u64 = 997;
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Numbering {
+pub struct Numbering {
     /// The number of the latest join that this room has sent to the peer, or has accepted from it.
     latest: Option<u64>,
     /// Whether the peer's latest join or response had a number.
@@ -27,6 +27,61 @@ pub(super) struct Numbering {
     newest_join: Option<(u64, UnixMs)>,
 }
 
+impl Numbering {
+    pub fn number_element(number: u64) -> El {
+        El::ns("sync", ns::WARREN_FMUC).attr("n", number.to_string())
+    }
+
+    /// Downstream side: numbers a new join, and returns its `<sync/>`.
+    pub fn number_join(&mut self, now: Now) -> El {
+        // Syncs are matched by equal numbers. The clock makes a repetition after a reload unlikely.
+        let number = self.latest.map_or(now.wall.0 % FIRST_NUMBERS, |latest| latest.wrapping_add(1));
+        *self = Numbering { latest: Some(number), is_mutual: self.is_mutual, ..Numbering::default() };
+        Self::number_element(number)
+    }
+
+    /// Upstream side: records the number of the accepted join.
+    pub(super) fn adopt_number(&mut self, number: Option<u64>) {
+        let newest_join = self.newest_join;
+        *self = Numbering { latest: number, is_mutual: number.is_some(), newest_join, ..Numbering::default() };
+    }
+
+    /// Upstream side: records a join, and returns false if it is a duplicate or was overtaken. Neither value suffices
+    /// alone, because the numbers restart at a reload and the peer's clock can be set back.
+    pub fn advance_newest_join(&mut self, number: Option<u64>, time: Option<UnixMs>) -> bool {
+        let (Some(number), Some(time)) = (number, time) else { return true };
+        let is_newest = self.newest_join.is_none_or(|(known, sent_at)| number > known || time > sent_at);
+        if is_newest {
+            self.newest_join = Some((number, time));
+        }
+        is_newest
+    }
+
+    pub(super) fn is_numbered(&self) -> bool {
+        self.is_mutual
+    }
+
+    /// The `<sync/>` that names the current sync, if the peer understands it.
+    pub fn sync_element(&self) -> Option<El> {
+        self.latest.filter(|_| self.is_numbered()).map(Self::number_element)
+    }
+
+    /// Whether a stanza with this number belongs to another sync than the current one.
+    pub fn is_other_sync(&self, number: Option<u64>) -> bool {
+        number.is_some() && number != self.latest
+    }
+
+    /// Downstream side: records the number in a `<resync/>`, which is that of the last join that the peer has handled.
+    pub fn record_resync_request(&mut self, number: Option<u64>) {
+        self.is_latest_void = number.is_some() && number == self.latest;
+    }
+
+    /// Downstream side: records that no response to the latest join is expected.
+    pub fn abandon_join(&mut self) {
+        self.is_latest_void = true;
+    }
+}
+
 /// What a downstream room does with a `<resumed/>`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Response {
@@ -37,54 +92,10 @@ pub enum Response {
 }
 
 impl<S: Default> Peering<S> {
-    pub fn number_element(number: u64) -> El {
-        El::ns("sync", ns::WARREN_FMUC).attr("n", number.to_string())
-    }
-
-    /// Downstream side: numbers a new join, and returns its `<sync/>`.
-    pub fn number_join(&mut self, now: Now) -> El {
-        // Syncs are matched by equal numbers. The clock makes a repetition after a reload unlikely.
-        let number = self.numbering.latest.map_or(now.wall.0 % FIRST_NUMBERS, |latest| latest.wrapping_add(1));
-        self.numbering =
-            Numbering { latest: Some(number), is_mutual: self.numbering.is_mutual, ..Numbering::default() };
-        Self::number_element(number)
-    }
-
-    /// Upstream side: records the number of the accepted join.
-    pub(super) fn adopt_number(&mut self, number: Option<u64>) {
-        let newest_join = self.numbering.newest_join;
-        self.numbering = Numbering { latest: number, is_mutual: number.is_some(), newest_join, ..Numbering::default() };
-    }
-
-    /// Upstream side: records a join, and returns false if it is a duplicate or was overtaken. Neither value suffices
-    /// alone, because the numbers restart at a reload and the peer's clock can be set back.
-    pub fn advance_newest_join(&mut self, number: Option<u64>, time: Option<UnixMs>) -> bool {
-        let (Some(number), Some(time)) = (number, time) else { return true };
-        let is_newest = self.numbering.newest_join.is_none_or(|(known, sent_at)| number > known || time > sent_at);
-        if is_newest {
-            self.numbering.newest_join = Some((number, time));
-        }
-        is_newest
-    }
-
-    pub(super) fn is_numbered(&self) -> bool {
-        self.numbering.is_mutual
-    }
-
-    /// The `<sync/>` that names the current sync, if the peer understands it.
-    pub fn sync_element(&self) -> Option<El> {
-        self.numbering.latest.filter(|_| self.is_numbered()).map(Self::number_element)
-    }
-
     /// Downstream side: the number of the latest join, if the peer is known to have accepted it.
     pub fn answered_number(&self) -> Option<u64> {
         let is_answered = matches!(self.row.state, PeeringState::Syncing | PeeringState::Up);
-        self.numbering.latest.filter(|_| is_answered && self.is_numbered())
-    }
-
-    /// Whether a stanza with this number belongs to another sync than the current one.
-    pub fn is_other_sync(&self, number: Option<u64>) -> bool {
-        number.is_some() && number != self.numbering.latest
+        self.numbering.latest.filter(|_| is_answered && self.numbering.is_numbered())
     }
 
     /// Downstream side: decides on a `<resumed/>` that names the join `number`.
@@ -97,7 +108,7 @@ impl<S: Default> Peering<S> {
             return self.guess_response();
         }
         match self.row.state {
-            PeeringState::Joining if self.is_other_sync(number) => {
+            PeeringState::Joining if self.numbering.is_other_sync(number) => {
                 // The stanzas that follow must not be taken for the response of a peer without Warren's extensions.
                 self.row.flavour = Flavour::Warren;
                 self.numbering.is_behind_outdated = true;
@@ -120,16 +131,6 @@ impl<S: Default> Peering<S> {
             self.reconnect.retry_at = self.reconnect.retry_at.map(|at| at + waited);
             self.reconnect.retry_since = now;
         }
-    }
-
-    /// Downstream side: records the number in a `<resync/>`, which is that of the last join that the peer has handled.
-    pub fn record_resync_request(&mut self, number: Option<u64>) {
-        self.numbering.is_latest_void = number.is_some() && number == self.numbering.latest;
-    }
-
-    /// Downstream side: records that no response to the latest join is expected.
-    pub fn abandon_join(&mut self) {
-        self.numbering.is_latest_void = true;
     }
 
     /// Downstream side: whether the pending join may still get a response, although the peer has asked for another.

@@ -1,8 +1,6 @@
 //! State for peers that implement XEP-0289 without Warren's extensions ("plain" peers). They neither acknowledge
 //! stanzas nor report what they missed.
 
-use std::collections::BTreeMap;
-
 use jid::Jid;
 use warren_model::{Flavour, PeeringState, Seq};
 
@@ -11,7 +9,7 @@ use crate::Nick;
 
 /// The maximum number of unavailable presences queued for a peer. Further ones are dropped. A peer without Warren's
 /// extensions then keeps listing those users until its administrator closes the room's federation.
-const MAX_PENDING_LEAVES: usize = 1000;
+pub(super) const MAX_PENDING_LEAVES: usize = 1000;
 /// The number of log entries after which a room stores its position for a peer that sends no acknowledgements.
 const RELEASE_INTERVAL_ROWS: u64 = 256;
 
@@ -19,13 +17,6 @@ impl<S: Default> Peering<S> {
     /// Records that the peer was detected as Openfire. Returns true if that was not known before.
     pub fn mark_as_openfire(&mut self) -> bool {
         std::mem::replace(&mut self.row.flavour, Flavour::Openfire) != Flavour::Openfire
-    }
-
-    /// Queues an unavailable presence for a user who has left, but whom the peer may still list.
-    pub fn queue_leave(&mut self, user: Jid, nick: Nick) {
-        if self.roster.pending_leaves.len() < MAX_PENDING_LEAVES {
-            self.roster.pending_leaves.insert(user, nick);
-        }
     }
 
     /// Called when a user leaves. If the peering is not up, the peer misses the leave and may keep listing the user, so
@@ -41,13 +32,8 @@ impl<S: Default> Peering<S> {
             _ => !self.is_warren(),
         };
         if matters {
-            self.queue_leave(user.clone(), nick.clone());
+            self.roster.queue_leave(user.clone(), nick.clone());
         }
-    }
-
-    /// Takes the users whose unavailable presence is queued for the peer.
-    pub fn take_pending_leaves(&mut self) -> BTreeMap<Jid, Nick> {
-        std::mem::take(&mut self.roster.pending_leaves)
     }
 
     /// Assumes that a peer without Warren's extensions has all log entries up to `seq`, because it sends no
@@ -73,24 +59,6 @@ impl<S: Default> Peering<S> {
     /// recovers. Has no effect for a Warren peer, which reports what it has received.
     pub fn record_bounce(&mut self, seq: Seq) {
         self.assume_delivered(self.send.resync_after.min(Seq(seq.0.saturating_sub(1))));
-    }
-
-    /// Records that Openfire was asked for its occupant list when the newest log entry was at `head`. Users who join
-    /// later may be missing from the response.
-    pub fn record_occupant_query(&mut self, head: Seq) {
-        self.roster.occupant_query_head = Some(head);
-    }
-
-    /// Ends the pending query for Openfire's occupant list. Returns the position that was newest in this room's log
-    /// when the query was sent, or `None` if no query is pending.
-    pub fn take_occupant_query_head(&mut self) -> Option<Seq> {
-        self.roster.occupant_query_head.take()
-    }
-
-    /// The last position in this room's log that the peer is known to have. Missed entries are resent from the next
-    /// one.
-    pub fn resync_after(&self) -> Seq {
-        self.send.resync_after
     }
 }
 

@@ -4,11 +4,15 @@
 //! and the last id that its sender has accepted (`h`). The receiver uses these ids to detect lost stanzas and to drop
 //! duplicates.
 
+use std::collections::VecDeque;
 use std::time::Duration;
 
-use warren_model::{PeerTimers, PeeringState, Seq};
+use warren_model::gcra::{Expiring, Gcra};
+use warren_model::{LogRow, PeerTimers, PeeringState, Seq, UnixMs};
+use warren_xmpp::Stanza;
 
-use super::Peering;
+use super::link::PAGE_POLL_INTERVAL;
+use super::{Peering, SLOW_LINK_RATE};
 
 /// The maximum number of unacknowledged stanzas to track, which bounds memory. If a peer exceeds it, the rooms
 /// reconnect, and this room resends the missing entries from its log.
@@ -36,7 +40,10 @@ impl<S: Default> Peering<S> {
     /// peer, records `id` as the last one received.
     pub fn accept(&mut self, id: &str, p: Option<&str>) -> SequenceCheck {
         // The subject that ends a backlog can have the id of the last message.
-        if self.row.rx_last.as_deref() == Some(id) && self.row.state == PeeringState::Up && !self.awaits_backlog() {
+        if self.row.rx_last.as_deref() == Some(id)
+            && self.row.state == PeeringState::Up
+            && !self.roster.awaits_backlog()
+        {
             return SequenceCheck::Duplicate;
         }
         if p != self.row.rx_last.as_deref() {
@@ -45,33 +52,6 @@ impl<S: Default> Peering<S> {
         self.row.rx_last = Some(id.into());
         self.confirm_resumption();
         SequenceCheck::Next
-    }
-
-    /// Checks that none of the messages that a replica forwards to this room was lost. `id` identifies the new message,
-    /// and `p` is the id that the replica gives as its predecessor. Returns false if `p` is not the last id that this
-    /// room received.
-    pub fn accept_forwarded(&mut self, id: Option<Box<str>>, p: Option<&str>) -> bool {
-        let next = self.receive.last_forwarded_id.as_deref() == p;
-        if next {
-            self.receive.last_forwarded_id = id;
-        }
-        next
-    }
-
-    /// Returns whether the peer has refused a message since its previous sequenced stanza.
-    pub fn record_refusals(&mut self, count: u64) -> bool {
-        self.receive.refused.replace(count).is_some_and(|before| before != count)
-    }
-
-    /// Schedules the acknowledgement of an accepted stanza.
-    pub fn schedule_ack(&mut self, timers: PeerTimers, now: Duration) {
-        self.receive.accepted_since_ack += 1;
-        self.receive.ack_at.get_or_insert(now + MAX_ACK_DELAY.min(timers.ack_timeout / 4));
-    }
-
-    /// Whether so many stanzas await an acknowledgement that it must be sent immediately.
-    pub fn owes_ack_now(&self) -> bool {
-        self.receive.accepted_since_ack >= ACK_EVERY_STANZAS
     }
 
     /// Records `id` as the last one sent. Returns the previous id sent (`p`) and the last id received (`h`), which the
@@ -87,21 +67,6 @@ impl<S: Default> Peering<S> {
         if !self.acks_overtake() {
             self.receive.cancel_ack();
         }
-    }
-
-    /// Whether so many stanzas are unacknowledged that the peering counts as lost.
-    pub fn is_overflowing(&self) -> bool {
-        self.send.unacked.len() > MAX_UNACKED
-    }
-
-    /// The number of sent stanzas that the peer has not acknowledged.
-    pub fn unacknowledged(&self) -> usize {
-        self.send.unacked.len()
-    }
-
-    /// The log position and the send time of each unacknowledged stanza, oldest first.
-    pub fn unacknowledged_entries(&self) -> impl Iterator<Item = (Seq, Duration)> {
-        self.send.unacked.iter().copied()
     }
 
     /// The last id sent (`p`) and the last id received (`h`). A downstream room reports both in `<synced/>`, after it
@@ -131,4 +96,171 @@ impl<S: Default> Peering<S> {
         }
         has_advanced
     }
+}
+
+/// The outgoing direction of a peering: the stanzas that the peer has not acknowledged, and any postponed response to
+/// its join.
+#[derive(Clone, Debug, Default)]
+pub struct SendState {
+    /// The id of the last stanza sent to the peer. The next stanza repeats this id in its `p` (predecessor) attribute,
+    /// so that the peer can detect a lost stanza.
+    pub(super) last_id: Option<Box<str>>,
+    /// The log position and send time of each unacknowledged stanza.
+    pub(super) unacked: VecDeque<(Seq, Duration)>,
+    /// When the last acknowledgement arrived. Each acknowledgement restarts the timeout for the remaining stanzas, so
+    /// that a slow peer is not considered unreachable.
+    pub(super) acked_at: Duration,
+    /// Estimates when a peer on a low-bandwidth connection will have read the large transfers sent to it, such as
+    /// occupant lists and history.
+    pub(super) bulk_transfer: Gcra,
+    /// The last position in this room's log that the peer is known to have. After an outage, entries are resent from
+    /// the next position.
+    pub(super) resync_after: Seq,
+    /// The peer has the entries that were logged before this time, so the current catch-up omits them.
+    pub(super) skip_before: Option<UnixMs>,
+    /// When to check whether the catch-up to a peer without Warren's extensions may send its next page.
+    pub(super) next_page_at: Option<Duration>,
+    /// A response to the peer's join that the rate limit on large transfers has postponed, and the time at which to
+    /// send it.
+    pub(super) deferred: Option<(Duration, DeferredResponse)>,
+}
+
+impl SendState {
+    /// The start of the acknowledgement timeout, if any stanza is unacknowledged.
+    pub(super) fn awaiting_ack_since(&self) -> Option<Duration> {
+        self.unacked.front().map(|(_, sent)| self.acked_at.max(*sent).max(self.bulk_transfer.idle_at()))
+    }
+
+    /// Forgets the stanzas up to the log position `seq`, which the peer has acknowledged.
+    pub(super) fn acknowledge(&mut self, seq: Seq, now: Duration) {
+        while self.unacked.front().is_some_and(|(sent, _)| *sent <= seq) {
+            self.unacked.pop_front();
+            self.acked_at = now;
+        }
+    }
+
+    /// Whether the peer has no position in this room's log, and gets the entries since a certain time.
+    pub fn is_placed_by_time(&self) -> bool {
+        self.skip_before.is_some()
+    }
+
+    /// Whether the catch-up omits this entry, because the peer has received it by another route.
+    pub fn skips(&self, row: &LogRow) -> bool {
+        self.skip_before.is_some_and(|cutoff| row.at < cutoff)
+    }
+
+    /// The last position in this room's log that the peer is known to have. Missed entries are resent from the next
+    /// one.
+    pub fn resync_after(&self) -> Seq {
+        self.resync_after
+    }
+
+    /// Whether so many stanzas are unacknowledged that the peering counts as lost.
+    pub fn is_overflowing(&self) -> bool {
+        self.unacked.len() > MAX_UNACKED
+    }
+
+    /// The number of sent stanzas that the peer has not acknowledged.
+    pub fn unacknowledged(&self) -> usize {
+        self.unacked.len()
+    }
+
+    /// The log position and the send time of each unacknowledged stanza, oldest first.
+    pub fn unacknowledged_entries(&self) -> impl Iterator<Item = (Seq, Duration)> {
+        self.unacked.iter().copied()
+    }
+
+    /// Pauses the catch-up until the link has taken the page that was just sent.
+    pub fn await_page_written(&mut self, now: Duration) {
+        self.next_page_at = Some(now + PAGE_POLL_INTERVAL);
+    }
+
+    /// Stores a postponed response to the peer's join, with the time at which to send it. `None` cancels it.
+    pub fn set_deferred(&mut self, deferred: Option<(Duration, DeferredResponse)>) {
+        self.deferred = deferred;
+    }
+
+    pub fn take_deferred(&mut self) -> Option<DeferredResponse> {
+        self.deferred.take().map(|(_, response)| response)
+    }
+
+    /// Records that `bytes` of join traffic, such as an occupant list or history, were sent over a low-bandwidth
+    /// connection. The timeouts for the peer's reply start only once the peer has had time to read those bytes.
+    pub fn record_bulk_transfer(&mut self, bytes: usize, now: Duration) {
+        self.bulk_transfer.charge(bytes, SLOW_LINK_RATE, now);
+    }
+}
+
+/// The stanzas received from the peer, and their pending acknowledgement.
+#[derive(Clone, Debug, Default)]
+pub struct ReceiveState {
+    pub(super) last_at: Duration,
+    /// When the last message of the peer's catch-up arrived. The peer's acknowledgements queue behind such messages.
+    pub(super) catch_up_at: Duration,
+    /// The number of stanzas accepted from the peer since this room last sent an acknowledgement.
+    pub(super) accepted_since_ack: u32,
+    /// When to send a standalone acknowledgement, unless other traffic carries one first.
+    pub(super) ack_at: Option<Duration>,
+    /// The link is slow, and the peer accepts acknowledgements that have passed other stanzas.
+    pub(super) has_priority_acks: bool,
+    /// The stanza-id of the last message that the peer has forwarded since it joined. Only a replica forwards messages,
+    /// so that this room decides their order. The next message must name this id as its predecessor. If it does not, a
+    /// message was lost.
+    pub(super) last_forwarded_id: Option<Box<str>>,
+    /// The peer's count of refused messages in its last sequenced stanza.
+    pub(super) refused: Option<u64>,
+}
+
+impl ReceiveState {
+    /// Cancels the scheduled acknowledgement, because a stanza that carries an acknowledgement is being sent now.
+    pub(super) fn cancel_ack(&mut self) {
+        self.accepted_since_ack = 0;
+        self.ack_at = None;
+    }
+
+    pub fn set_priority_acks(&mut self, is_enabled: bool) {
+        self.has_priority_acks = is_enabled;
+    }
+
+    /// Checks that none of the messages that a replica forwards to this room was lost. `id` identifies the new message,
+    /// and `p` is the id that the replica gives as its predecessor. Returns false if `p` is not the last id that this
+    /// room received.
+    pub fn accept_forwarded(&mut self, id: Option<Box<str>>, p: Option<&str>) -> bool {
+        let next = self.last_forwarded_id.as_deref() == p;
+        if next {
+            self.last_forwarded_id = id;
+        }
+        next
+    }
+
+    /// Returns whether the peer has refused a message since its previous sequenced stanza.
+    pub fn record_refusals(&mut self, count: u64) -> bool {
+        self.refused.replace(count).is_some_and(|before| before != count)
+    }
+
+    /// Schedules the acknowledgement of an accepted stanza.
+    pub fn schedule_ack(&mut self, timers: PeerTimers, now: Duration) {
+        self.accepted_since_ack += 1;
+        self.ack_at.get_or_insert(now + MAX_ACK_DELAY.min(timers.ack_timeout / 4));
+    }
+
+    /// Whether so many stanzas await an acknowledgement that it must be sent immediately.
+    pub fn owes_ack_now(&self) -> bool {
+        self.accepted_since_ack >= ACK_EVERY_STANZAS
+    }
+
+    /// Records that a missed message has arrived from the peer.
+    pub fn record_catch_up(&mut self, now: Duration) {
+        self.catch_up_at = now;
+    }
+}
+
+/// A response to a peer's join that is postponed because too much was sent to that peer's domain recently.
+#[derive(Clone, Debug)]
+pub enum DeferredResponse {
+    /// The newest join of a Warren peer, to be handled later. It replaces any earlier one, because a Warren peer joins
+    /// on behalf of all its users at once.
+    Join(Box<Stanza>),
+    /// One response to all the joins that an Openfire peer has sent in the meantime.
+    OpenfireJoins,
 }

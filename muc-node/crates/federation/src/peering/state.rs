@@ -71,7 +71,7 @@ impl<S: Default> Peering<S> {
         let lost = self.reconnect.lost_since.is_some();
         match self.row.state {
             PeeringState::Idle => PeeringStatus::Idle,
-            PeeringState::Up if self.awaits_backlog() => PeeringStatus::Degraded,
+            PeeringState::Up if self.roster.awaits_backlog() => PeeringStatus::Degraded,
             PeeringState::Up | PeeringState::Leaving => PeeringStatus::Joined,
             PeeringState::Syncing if lost || self.roster.is_resync => PeeringStatus::Degraded,
             PeeringState::Joining if lost => PeeringStatus::Unreachable,

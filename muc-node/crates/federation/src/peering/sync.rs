@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use jid::Jid;
-use warren_model::{Direction, Flavour, LogRow, Now, PeeringState, RoomInstance, Seq, UnixMs};
+use warren_model::{Direction, Flavour, Now, PeeringState, RoomInstance, Seq, UnixMs};
 
 use super::Peering;
 use super::duplex::Backlog;
 use crate::wire::Fmuc;
-use crate::{Nick, OccupantDiff, OccupantSketch};
+use crate::{Nick, OccupantSketch};
 
 /// The session id that is stored for a peer without Warren's extensions, which sends none. A Warren peer sends its own
 /// `session` id, which changes if its room is recreated.
@@ -51,22 +51,6 @@ impl<S: Default> Peering<S> {
         self.roster.sketch_received = Some(sketch).filter(|_| self.row.state == PeeringState::Syncing);
     }
 
-    /// Downstream side: takes the occupant summary that [`Self::store_sketch`] stored, if any.
-    pub fn take_sketch(&mut self) -> Option<OccupantSketch> {
-        self.roster.sketch_received.take()
-    }
-
-    /// Downstream side: the peer has sent a summary of the occupants that it knows, and `diff` lists the outdated
-    /// entries. Stores `diff` until this room sends it in `<synced/>`.
-    pub fn set_occupant_diff(&mut self, diff: Option<OccupantDiff>) {
-        self.roster.occupant_diff = diff;
-    }
-
-    /// Downstream side: takes the value that [`Self::set_occupant_diff`] stored.
-    pub fn take_occupant_diff(&mut self) -> Option<OccupantDiff> {
-        self.roster.occupant_diff.take()
-    }
-
     /// Upstream side: remembers the summary of known occupants that this room sent to the peer. `known` maps each
     /// fingerprint (occupant hash) in the summary to a nickname, because the peer reports outdated entries by
     /// fingerprint.
@@ -74,11 +58,6 @@ impl<S: Default> Peering<S> {
         if self.row.direction == Direction::Downlink {
             self.roster.sketch_sent = (checksum, known);
         }
-    }
-
-    /// Downstream side: the user on whose behalf this room sent its pending join.
-    pub fn join_user(&self) -> Option<&(Jid, Nick)> {
-        self.roster.join_user.as_ref()
     }
 
     /// Downstream side: ends the join, after this room has sent the peer its occupants and missed messages.
@@ -122,11 +101,6 @@ impl<S: Default> Peering<S> {
         true
     }
 
-    /// Downstream side: whether the current sync continues an earlier one.
-    pub fn is_resync(&self) -> bool {
-        self.roster.is_resync
-    }
-
     /// Downstream side: starts receiving the peer's response to a join. The response lists the peer's occupants and the
     /// missed messages, and ends with the subject.
     pub fn begin_sync(&mut self, is_resync: bool, stale: BTreeSet<Nick>, now: Now) {
@@ -162,7 +136,7 @@ impl<S: Default> Peering<S> {
         self.options.joined_from_idle = self.row.state == PeeringState::Idle;
         self.row.direction = Direction::Downlink;
         self.row.flavour = join.flavour;
-        self.adopt_number(join.number);
+        self.numbering.adopt_number(join.number);
         (self.options.replica, self.receive.last_forwarded_id) = (join.replica, None);
         (self.options.always_joined, self.options.wants_full_archive) = (join.always, join.wants_full_archive);
         if self.row.peer_session != join.session {
@@ -184,34 +158,6 @@ impl<S: Default> Peering<S> {
         self.row.rx_last.clone()
     }
 
-    /// Upstream side: handles the end of the peer's occupant list, and returns the occupants who have left.
-    ///
-    /// This room may have sent the peer a summary of the occupants that it already knows. The peer then lists only the
-    /// changes, and `diff` names the outdated entries of the summary. Returns `None` if `diff` refers to a different
-    /// summary.
-    pub fn end_occupant_list(&mut self, diff: Option<&OccupantDiff>) -> Option<BTreeSet<Nick>> {
-        let (checksum, known) = std::mem::take(&mut self.roster.sketch_sent);
-        if let Some(diff) = diff {
-            if diff.checksum != checksum {
-                return None;
-            }
-            for (_, nick) in known.iter().filter(|(fingerprint, _)| !diff.fingerprints.contains(fingerprint)) {
-                self.roster.stale.remove(nick);
-            }
-        }
-        Some(std::mem::take(&mut self.roster.stale))
-    }
-
-    /// Whether the peer has no position in this room's log, and gets the entries since a certain time.
-    pub fn is_placed_by_time(&self) -> bool {
-        self.send.skip_before.is_some()
-    }
-
-    /// Whether the catch-up omits this entry, because the peer has received it by another route.
-    pub fn skips(&self, row: &LogRow) -> bool {
-        self.send.skip_before.is_some_and(|cutoff| row.at < cutoff)
-    }
-
     /// Whether the peer was not joined before its latest join, so that no backlog had been kept for it.
     pub fn joined_from_idle(&self) -> bool {
         self.options.joined_from_idle
@@ -222,17 +168,6 @@ impl<S: Default> Peering<S> {
     pub fn has_lost_its_data(&self, session: Option<RoomInstance>) -> bool {
         let known = self.roster.pending_session.or(self.row.peer_session).filter(|known| *known != PLAIN_SESSION);
         self.reconnect.lost_since.is_some() && known.is_some() && known != session
-    }
-
-    /// Marks an occupant as possibly gone. The occupant is removed when the peer has finished listing its occupants,
-    /// unless the peer confirms that the occupant is present.
-    pub fn mark_stale(&mut self, nick: Nick) {
-        self.roster.stale.insert(nick);
-    }
-
-    /// Records that the peer has listed an occupant, who is therefore kept when the list ends.
-    pub fn confirm(&mut self, nick: &Nick) {
-        self.roster.stale.remove(nick);
     }
 
     /// Whether the peer's subject replaces this room's subject even if it is older. `seq` is the log position of this

@@ -38,12 +38,12 @@ impl<S: Default> Peering<S> {
 
     /// Whether this room has sent several joins, and cannot tell which of them a response answers.
     pub fn has_ambiguous_joins(&self) -> bool {
-        !self.is_numbered() && self.guesses.joins_sent > 1
+        !self.numbering.is_numbered() && self.guesses.joins_sent > 1
     }
 
     /// Decides on a `<resumed/>` without a number.
     pub(super) fn guess_response(&mut self) -> Response {
-        if self.awaits_backlog() {
+        if self.roster.awaits_backlog() {
             // The peer has abandoned its first response, which would have reported the leaves since its occupant list.
             Response::Rejoin
         } else if matches!(self.row.state, PeeringState::Joining | PeeringState::Syncing) {
@@ -66,7 +66,7 @@ impl<S: Default> Peering<S> {
     /// Whether a repeated join may still be queued, so that an acknowledgement must not pass it. An earlier release
     /// distrusts a join whose position precedes an acknowledgement.
     pub(super) fn may_have_queued_join(&self) -> bool {
-        !self.is_numbered()
+        !self.numbering.is_numbered()
             && self.row.direction == Direction::Uplink
             && self.guesses.join_was_repeated
             && self.send.acked_at <= self.state_entered_at

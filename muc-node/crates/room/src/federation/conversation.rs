@@ -404,7 +404,7 @@ impl Conversation<'_> {
         let is_settled = |peer: &BareJid| {
             federation.is_up(peer)
                 && !self.room.delivery.is_syncing(peer)
-                && federation.peering(peer).is_some_and(|peering| peering.unacknowledged() == 0)
+                && federation.peering(peer).is_some_and(|peering| peering.send.unacknowledged() == 0)
         };
         federation
             .conversation

@@ -117,12 +117,12 @@ impl Federation<'_> {
         self.dispatch(&peer, stanza, from);
         self.room.joins().sync_if_paused(&peer);
         // An acknowledgement states whether messages were refused, so it must follow that decision.
-        if self.room.federation.peering(&peer).is_some_and(super::Peering::owes_ack_now) {
+        if self.room.federation.peering(&peer).is_some_and(|peering| peering.receive.owes_ack_now()) {
             self.room.sender().sequence().send_ack_to_peer(&peer);
         }
         // Count the stanza afterwards, because a join creates the peering.
         if let Some(peering) = self.room.federation.peering_mut(&peer) {
-            peering.health_mut().count_received(received_bytes(stanza));
+            peering.health.count_received(received_bytes(stanza));
         }
     }
 
@@ -267,7 +267,8 @@ impl Federation<'_> {
             Control::Resumed(resumed) => self.room.joins().handle_resumed(peer, resumed, fmuc),
             Control::Backlog => self.room.joins().handle_backlog(peer, fmuc),
             Control::Synced { confirmed_user } => self.room.joins().handle_synced(peer, confirmed_user.as_ref(), fmuc),
-            Control::Gone if self.room.federation.peering(peer).is_some_and(|it| it.is_other_sync(fmuc.sync)) => {}
+            Control::Gone
+                if self.room.federation.peering(peer).is_some_and(|it| it.numbering.is_other_sync(fmuc.sync)) => {}
             Control::Gone => self.room.joins().drive_peering(peer, Event::DownstreamEmpty),
             Control::Truncated => self.room.repair().handle_truncated(peer, fmuc),
             Control::Missed(missed) => self.room.repair().handle_missed(peer, missed, fmuc),

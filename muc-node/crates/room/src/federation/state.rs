@@ -108,7 +108,7 @@ impl FederationState {
         for peering in
             self.peerings.values_mut().filter(|peering| peering.state() == PeeringState::Up && peering.is_warren())
         {
-            peering.record_rows((Seq(first.seq.0.saturating_sub(1)), head), rows);
+            peering.gap_ledger().record_rows((Seq(first.seq.0.saturating_sub(1)), head), rows);
         }
     }
 
@@ -229,7 +229,7 @@ impl FederationState {
 
     /// Whether a stanza from `peer` names another sync than the current one.
     pub(super) fn is_other_sync(&self, peer: &BareJid, fmuc: &Fmuc) -> bool {
-        self.peering(peer).is_some_and(|peering| peering.is_other_sync(fmuc.sync))
+        self.peering(peer).is_some_and(|peering| peering.numbering.is_other_sync(fmuc.sync))
     }
 
     /// Whether the peer supports Warren's protocol extensions.

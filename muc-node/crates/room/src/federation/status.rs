@@ -230,7 +230,7 @@ impl PeerFeature<'_, DeliveryStatus> {
 
     /// Advances the peer's watermark. Every peer acknowledges every message, so this must not visit other peers.
     pub(super) fn record_status_ack(&mut self, peer: &BareJid, seq: Seq, fmuc: &Fmuc) {
-        let in_transit = self.room.federation.peering(peer).map_or(0, super::Peering::unacknowledged);
+        let in_transit = self.room.federation.peering(peer).map_or(0, |peering| peering.send.unacknowledged());
         let has_backlog = in_transit >= MIN_BACKLOG_STANZAS || self.room.delivery.is_syncing(peer);
         let status = &mut *self.state;
         // A join can come from a room that has lost its data, or that has been rolled back to an earlier release.

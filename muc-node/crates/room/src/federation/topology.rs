@@ -171,7 +171,7 @@ impl<'a> Topology<'a> {
     /// The nickname of the user on whose behalf this room is joining `peer`. Returns `None` if there is no such user,
     /// or if the user has since left or changed nickname.
     pub(super) fn join_user_nick(self, peer: &BareJid) -> Option<Nick> {
-        let (user, nick) = self.state.peering(peer)?.join_user()?;
+        let (user, nick) = self.state.peering(peer)?.roster.join_user()?;
         let occupant = self.occupants.get(nick).filter(|occupant| occupant.peer() != Some(peer))?;
         (occupant.sessions[0].jid == *user).then(|| nick.clone())
     }
@@ -183,8 +183,12 @@ impl<'a> Topology<'a> {
         if self.state.conversation.is_some() {
             return Seq(0);
         }
-        let confirmed =
-            self.state.uplinks().map(Peering::resync_after).min().or(self.info.shares().confirmed_through());
+        let confirmed = self
+            .state
+            .uplinks()
+            .map(|peering| peering.send.resync_after())
+            .min()
+            .or(self.info.shares().confirmed_through());
         confirmed.unwrap_or_else(|| {
             let ends_with_join = self.occupants.iter().any(|occupant| occupant.first_join_seq == log.head());
             Seq(log.head().0.saturating_sub(u64::from(ends_with_join)))

@@ -42,7 +42,7 @@ impl PeerFeature<'_, Transfers> {
     /// a new upstream room all messages since the peering began.
     pub(super) fn begin_transfers(&mut self, peer: &BareJid, position: Option<Seq>) {
         let position = match self.room.federation.peering(peer) {
-            Some(peering) if peering.direction() == Direction::Uplink => Some(peering.resync_after()),
+            Some(peering) if peering.direction() == Direction::Uplink => Some(peering.send.resync_after()),
             _ => position,
         };
         let is_active = self.topology().shares_files_with(peer);

@@ -49,7 +49,7 @@ impl Joins<'_> {
         let waiting = needed_since.map(|since| self.now.wall.since(since)).filter(|waiting| waiting.as_secs() > 0);
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         peering.record_join(first.clone());
-        let sync = peering.number_join(self.now);
+        let sync = peering.numbering.number_join(self.now);
         let has_no_position = peering.row().rx_last.is_none();
         let long_position = peering.row().rx_last.as_deref().and_then(|h| wire::long_position_element(h, peer));
         // The join may carry a sketch: a compact summary of which of the peer's occupants this room already knows. Omit
@@ -157,7 +157,7 @@ impl Joins<'_> {
         let resume_point = (resumed.session, resumed.p.as_deref());
         if peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now) {
             if let Some(position) = position {
-                peering.rewind(position, &mut self.room.outbox);
+                peering.gap_ledger().rewind(position, &mut self.room.outbox);
             }
             let sync = SyncStart { extensions: fmuc.extensions, session: resumed.session, is_replica: false, position };
             self.room.federation().notify_features(PeerEvent::SyncStarted(peer, sync));
@@ -198,7 +198,7 @@ impl Joins<'_> {
     /// Handles `<backlog/>`, after which this room need not wait for the rest of the response to its join.
     pub(in crate::federation) fn handle_backlog(&mut self, peer: &BareJid, fmuc: &Fmuc) {
         let Some(peering) = self.room.federation.peering(peer) else { return };
-        if peering.awaits_backlog() {
+        if peering.roster.awaits_backlog() {
             // The `<resumed/>` of a second response was lost.
             self.drive_peering(peer, Event::Lost(Loss::Gap));
         } else if peering.state() == PeeringState::Syncing
@@ -261,7 +261,7 @@ impl Joins<'_> {
     /// Marks the peering as rejected, so that this room joins the peer again only after a long backoff.
     pub(super) fn back_off(&mut self, peer: &BareJid, reason: PeeringReason) {
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.health_mut().record_rejection(reason);
+            peering.health.record_rejection(reason);
         }
         self.drive_peering(peer, Event::Rejected);
     }

@@ -51,7 +51,7 @@ impl JoinSender<'_> {
             peering.parts.precedence.on_sync_started(pause);
             peering.extensions =
                 Extensions { files: extensions.files && offers_files(self.room.info.site()), pause, ..extensions };
-            peering.set_priority_acks(has_priority_acks);
+            peering.receive.set_priority_acks(has_priority_acks);
         }
     }
 }

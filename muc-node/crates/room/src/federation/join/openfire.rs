@@ -23,7 +23,7 @@ impl Joins<'_> {
     pub(in crate::federation) fn handle_openfire_occupants(&mut self, peer: &BareJid, stanza: &Stanza) {
         let now = self.now.mono;
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        let Some(query_head) = peering.take_occupant_query_head() else { return };
+        let Some(query_head) = peering.roster.take_occupant_query_head() else { return };
         peering.record_received(now);
         let Some(query) = stanza.content.find("query", ns::DISCO_ITEMS) else { return };
         let nick = |jid: &str| Some(Jid::new(jid).ok()?.resource()?.as_str().to_owned());
@@ -104,7 +104,7 @@ impl JoinSender<'_> {
     fn query_openfire_occupants(&mut self, peer: &BareJid) {
         let head = self.room.log.head();
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        peering.record_occupant_query(head);
+        peering.roster.record_occupant_query(head);
         let query = El::ns("query", ns::DISCO_ITEMS);
         let text =
             StanzaWriter::new(IqType::Get).from(self.room.info.jid().as_str()).id(Some(OCCUPANT_QUERY_ID)).el(query);
@@ -121,7 +121,7 @@ impl JoinSender<'_> {
     /// one.
     pub(super) fn flush_pending_leaves(&mut self, peer: &BareJid, include_present: bool) {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        let (leaves, is_uplink) = (peering.take_pending_leaves(), peering.direction() == Direction::Uplink);
+        let (leaves, is_uplink) = (peering.roster.take_pending_leaves(), peering.direction() == Direction::Uplink);
         let (openfire, warren) = (self.topology().is_openfire(peer), self.room.federation.is_warren(peer));
         let is_present = |user: &Jid| {
             self.room.occupants.by_jid(user).or_else(|| self.topology().occupant_via_other_peer(peer, user)).is_some()
@@ -184,7 +184,7 @@ pub(in crate::federation) fn is_reverse_openfire_join(topology: Topology<'_>, pe
 /// Whether this room must join Openfire again. This room joins on behalf of one of its users. If that user has since
 /// left or changed nickname, Openfire would keep listing the old occupant indefinitely.
 pub(super) fn is_openfire_join_stale(topology: Topology<'_>, peer: &BareJid) -> bool {
-    let has_join_user = topology.state.peering(peer).is_some_and(|peering| peering.join_user().is_some());
+    let has_join_user = topology.state.peering(peer).is_some_and(|peering| peering.roster.join_user().is_some());
     has_join_user && topology.is_openfire(peer) && topology.join_user_nick(peer).is_none()
 }
 

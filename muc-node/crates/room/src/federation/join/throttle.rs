@@ -12,7 +12,6 @@ use warren_federation::peering::{DeferredResponse, Event};
 use warren_model::{PeeringState, Row};
 
 use super::{JoinSender, Joins};
-use crate::federation::Peering;
 use crate::state::Outbox;
 
 /// How much unread data a peer may have, measured as the estimated time that it needs to read that data. Above this
@@ -36,7 +35,7 @@ impl Joins<'_> {
     }
 
     pub(super) fn send_deferred_response(&mut self, peer: &BareJid) {
-        match self.room.federation.peering_mut(peer).and_then(Peering::take_deferred) {
+        match self.room.federation.peering_mut(peer).and_then(|peering| peering.send.take_deferred()) {
             Some(DeferredResponse::Join(join)) => self.room.handle_stanza(&join),
             Some(DeferredResponse::OpenfireJoins) => self.sender().repeat_openfire_join_response(peer),
             None => {}
@@ -84,7 +83,7 @@ impl JoinSender<'_> {
         if self.room.info.has_slow_link(peer)
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.record_bulk_transfer(bytes, now);
+            peering.send.record_bulk_transfer(bytes, now);
         }
     }
 
@@ -94,7 +93,7 @@ impl JoinSender<'_> {
         let at = next_transfer_at(self.room.outbox, peer);
         let is_throttled = at > self.now.mono;
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.set_deferred(is_throttled.then(|| (at, response())));
+            peering.send.set_deferred(is_throttled.then(|| (at, response())));
         }
         is_throttled
     }

@@ -3,6 +3,7 @@
 
 use jid::{BareJid, Jid, ResourceRef};
 use warren_federation::PeeringReason;
+use warren_federation::peering::Numbering;
 use warren_federation::wire::{self, Announcement, Fmuc, MucUser, is_join};
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::{El, PresenceType, Stanza, ns};
@@ -139,7 +140,7 @@ impl JoinSender<'_> {
     pub(super) fn send_gone_from(&mut self, peer: &BareJid, sync: Option<u64>) {
         if self.room.federation.is_warren(peer) || self.room.info.standby() == Some(peer) {
             let gone = wire::control_element().child(El::ns("gone", ns::WARREN_FMUC));
-            return self.room.send_control(peer, gone.children(sync.map(Peering::number_element)));
+            return self.room.send_control(peer, gone.children(sync.map(Numbering::number_element)));
         }
         self.announce_all_leaves(peer);
     }

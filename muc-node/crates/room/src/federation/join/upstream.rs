@@ -69,11 +69,11 @@ impl Joins<'_> {
         let fresh = || Peering::new(peer, Direction::Downlink, flavour, head, now);
         let peering = self.room.federation.peering_or_insert(peer, fresh);
         if let Some(position) = position {
-            peering.rewind(position, &mut self.room.outbox);
+            peering.gap_ledger().rewind(position, &mut self.room.outbox);
         }
         peering.parts.covered = covered;
         let rx_last = peering.accept_join(join, now);
-        let is_newest = peering.advance_newest_join(fmuc.sync, fmuc.extensions.time);
+        let is_newest = peering.numbering.advance_newest_join(fmuc.sync, fmuc.extensions.time);
         let warren = peering.is_warren();
         let extensions = fmuc.extensions;
         let sync = SyncStart { extensions, session: fmuc.session, is_replica: fmuc.replica, position };
@@ -132,7 +132,7 @@ impl Joins<'_> {
             // there, a Warren peer confirms that in `<synced/>`, at the end of its occupant list. Without that
             // confirmation, this mark causes the user to be removed.
             if let Some(peering) = self.room.federation.peering_mut(peer).filter(|_| warren) {
-                peering.mark_stale(local);
+                peering.roster.mark_stale(local);
             }
         }
         if let Some(seq) = position {
@@ -177,13 +177,13 @@ impl Joins<'_> {
         else {
             return;
         };
-        if peering.is_other_sync(fmuc.sync) {
+        if peering.numbering.is_other_sync(fmuc.sync) {
             return;
         }
         if fmuc.p.is_some() && fmuc.p != peering.row().rx_last {
             return self.drive_peering(peer, Event::Lost(Loss::Gap));
         }
-        let Some(mut stale) = peering.end_occupant_list(fmuc.diff.as_ref()) else {
+        let Some(mut stale) = peering.roster.end_occupant_list(fmuc.diff.as_ref()) else {
             return self.drive_peering(peer, Event::Lost(Loss::Gap));
         };
         self.room.federation.outages.on_synced(peer);
@@ -216,7 +216,7 @@ impl Joins<'_> {
             return self.sender().send_gone_from(peer, sync);
         }
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.record_resync_request(sync);
+            peering.numbering.record_resync_request(sync);
         }
         self.drive_peering(peer, Event::RejoinRequested);
     }
@@ -264,7 +264,7 @@ impl JoinSender<'_> {
     pub(super) fn resume_plain_peer(&mut self, peer: &BareJid) {
         self.flush_pending_leaves(peer, false);
         self.announce_all_occupants(peer);
-        if let Some(after) = self.room.federation.peering(peer).map(Peering::resync_after) {
+        if let Some(after) = self.room.federation.peering(peer).map(|peering| peering.send.resync_after()) {
             self.room.delivery.start_catchup(
                 Target::Peer(peer.clone()),
                 after,
@@ -293,7 +293,7 @@ impl JoinSender<'_> {
     }
 
     pub(in crate::federation) fn sync_element(&self, peer: &BareJid) -> Option<El> {
-        self.room.federation.peering(peer)?.sync_element()
+        self.room.federation.peering(peer)?.numbering.sync_element()
     }
 
     /// Sends `<left/>`, which tells a downstream room that the peering is closed (XEP-0289 listing 10).

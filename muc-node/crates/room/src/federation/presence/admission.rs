@@ -187,7 +187,7 @@ impl Presence<'_> {
         let policy = self.room.info.policy();
         let mut repaired = Vec::new();
         for (peer, peering) in self.room.federation.peerings_mut() {
-            if peering.health_mut().refused_here().remove_if(|user| !policy.lacks_vouch(peer, user)) {
+            if peering.health.refused_here().remove_if(|user| !policy.lacks_vouch(peer, user)) {
                 repaired.push(peer.clone());
             }
         }

@@ -13,7 +13,7 @@ use warren_federation::{OccupantDiff, OccupantSketch, Sketch};
 use warren_xmpp::{El, ns};
 
 use super::{PresenceSender, admission};
-use crate::federation::{Peering, Topology, render};
+use crate::federation::{Topology, render};
 use crate::state::{Affiliations, Nick, Occupant, RoomInfo, RoomView};
 
 /// The minimum number of known occupants for which a room sends the peer a [`Sketch`] (a compact summary of them). With
@@ -41,12 +41,12 @@ impl PresenceSender<'_> {
     /// Downstream side: sends this room's occupants to the peer. If the peer has sent a summary of the occupants that
     /// it already knows, sends only the new and changed ones.
     pub(in crate::federation) fn send_occupant_list(&mut self, peer: &BareJid) {
-        let sketch = self.room.federation.peering_mut(peer).and_then(Peering::take_sketch);
+        let sketch = self.room.federation.peering_mut(peer).and_then(|peering| peering.roster.take_sketch());
         let (new, diff) = diff_occupants(self.room.view(), peer, sketch.as_ref());
         // The peer already knows the user on whose behalf this room joined, so a full list can omit that user.
         let already_sent = self.topology().join_user_nick(peer).filter(|_| diff.is_none());
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.set_occupant_diff(diff);
+            peering.roster.set_occupant_diff(diff);
         }
         for nick in new.into_iter().filter(|nick| Some(nick) != already_sent.as_ref()) {
             self.room.sequence().announce_occupant(peer, &nick, true);

@@ -127,7 +127,7 @@ impl Presence<'_> {
             return self.add_remote_occupant(peer, user, remote_nick, &presence, privileges);
         };
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.confirm(&known);
+            peering.roster.confirm(&known);
         }
         let Some(occupant) = self.room.occupants.get(&known) else { return };
         let Home::Peer { nick, affiliation, .. } = occupant.home.clone() else { return };
@@ -210,7 +210,7 @@ impl Presence<'_> {
             // The peer may be resending its occupant list, after which this room removes all unconfirmed nicknames.
             // This nickname may still be unconfirmed from its previous holder. Confirm it, so that the new occupant is
             // not removed.
-            peering.confirm(&nick);
+            peering.roster.confirm(&nick);
         }
         let occupant_id = self.room.info.keys().occupant_id_via(&user.to_bare(), Some(peer));
         let home =
@@ -242,7 +242,7 @@ impl Presence<'_> {
             // After a nickname change (status 303), the user is still in the peer room.
             if !MucUser::read(&stanza.content).codes.contains(&303)
                 && let Some(peering) = self.room.federation.peering_mut(peer)
-                && peering.health_mut().refused_here().remove_if(|refused| refused == user)
+                && peering.health.refused_here().remove_if(|refused| refused == user)
             {
                 self.room.joins().on_leave(Some(peer));
             }

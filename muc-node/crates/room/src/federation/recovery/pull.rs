@@ -336,7 +336,7 @@ impl Recovery<'_> {
                     && report.progress(0).untrusted == 0
                     && let Some(peering) = self.room.federation.peering_mut(source)
                 {
-                    peering.close_recovered_gap(&mut self.room.outbox);
+                    peering.gap_ledger().close_recovered_gap(&mut self.room.outbox);
                 }
                 pull.save(source, &mut self.room.outbox);
                 changed.push(source.clone());

@@ -114,7 +114,7 @@ impl Recovery<'_> {
                 if pull.has_left_nothing_out()
                     && let Some(peering) = self.room.federation.peering_mut(source)
                 {
-                    peering.close_recovered_gap(&mut self.room.outbox);
+                    peering.gap_ledger().close_recovered_gap(&mut self.room.outbox);
                 }
                 return true;
             };

@@ -80,7 +80,7 @@ impl Removal<'_> {
                 self.sender().remember_ban(peer, user, reason.as_deref(), is_tracked);
             }
             if let Some(peering) = self.room.federation.peering_mut(peer).filter(|peering| peering.is_openfire()) {
-                peering.queue_leave(user.clone(), nick.clone());
+                peering.roster.queue_leave(user.clone(), nick.clone());
             }
             leave::remove_occupant(
                 self.room,
@@ -142,7 +142,7 @@ impl Removal<'_> {
         if error.condition == Condition::Forbidden
             && let Some(peering) = self.room.federation.peering_mut(peer).filter(|peering| peering.is_warren())
         {
-            peering.health_mut().refused_by_peer().insert(&user, None);
+            peering.health.refused_by_peer().insert(&user, None);
         }
         let (fact, reason) = match error.condition {
             Condition::RegistrationRequired => ("members-only", "That room is members-only"),

@@ -42,7 +42,7 @@ impl Repair<'_> {
     pub(super) fn record_gap(&mut self, peer: &BareJid, direction: GapDirection, gap: Gap) {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         if gap.cause.is_certain() {
-            peering.record_gap(direction, gap, &mut self.room.outbox);
+            peering.gap_ledger().record_gap(direction, gap, &mut self.room.outbox);
             self.post_gap_notices(peer);
         } else if peering.allow_notice(gap.cause.name(), self.now.mono) {
             // Such a gap has no size, so there is nothing to add up.
@@ -63,12 +63,12 @@ impl Repair<'_> {
     fn post_gap_notices_due_at(&mut self, peer: &BareJid, at: Duration) {
         for direction in GapDirection::ALL {
             let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-            if let Some(gap) = peering.take_due_gap(direction, at, &mut self.room.outbox) {
+            if let Some(gap) = peering.gap_ledger().take_due_gap(direction, at, &mut self.room.outbox) {
                 self.post_gap_notice(peer, direction, gap);
             }
         }
         if let Some(peering) = self.room.federation.peering_mut(peer)
-            && let Some(missed) = peering.take_due_unreached(at, &mut self.room.outbox)
+            && let Some(missed) = peering.gap_ledger().take_due_unreached(at, &mut self.room.outbox)
         {
             let text = text::notice_for_authors(missed.gap, missed.unreached.iter(), self.now.wall);
             self.post_and_relay(peer, text, &missed);
@@ -90,7 +90,7 @@ impl Repair<'_> {
         if gap.cause != GapCause::Pending
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.record_final_gap(direction, gap.cause, &mut self.room.outbox);
+            peering.gap_ledger().record_final_gap(direction, gap.cause, &mut self.room.outbox);
         }
         self.room.outbox.push(Effect::Peering(peer.clone(), PeeringEvent::Gap(direction, gap)));
     }
@@ -118,7 +118,7 @@ impl RepairSender<'_> {
             self.room.send_control(peer, fmuc);
         }
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.record_gap(GapDirection::Outbound, gap, self.room.outbox);
+            peering.gap_ledger().record_gap(GapDirection::Outbound, gap, self.room.outbox);
         }
     }
 

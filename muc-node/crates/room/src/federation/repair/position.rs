@@ -12,8 +12,8 @@ use warren_federation::wire::{Fmuc, Resumed};
 use warren_model::{Now, PeeringState, Seq, UnixMs};
 
 use super::lineage::{Admission, Located};
+use crate::federation::Topology;
 use crate::federation::sequence::Claims;
-use crate::federation::{Peering, Topology};
 use crate::room::Room;
 use crate::state::RoomLog;
 
@@ -107,7 +107,7 @@ impl Positions<'_> {
     fn before_loss_of_standby(self, resumed: &Resumed) -> Option<Seq> {
         self.topology.policy().candidates_preferred_over(self.peer).next()?;
         let peering = self.topology.state.peering(self.peer)?;
-        if peering.has_lost_its_data(resumed.session) { peering.acked_since() } else { None }
+        if peering.has_lost_its_data(resumed.session) { peering.gaps.acked_since() } else { None }
     }
 
     /// Downstream side: the position beyond which the peer's `<seen/>` proves nothing. A room that has used this one as
@@ -144,7 +144,7 @@ impl Positions<'_> {
             return Some(self.claims(seen, false).position(start));
         }
         if resumed.has_nothing
-            && let Some(start) = self.topology.state.peering(self.peer).and_then(Peering::acked_since)
+            && let Some(start) = self.topology.state.peering(self.peer).and_then(|peering| peering.gaps.acked_since())
         {
             return Some(start);
         }

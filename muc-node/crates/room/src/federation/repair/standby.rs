@@ -9,7 +9,6 @@ use warren_model::{LogKind, Seq};
 use warren_xmpp::El;
 
 use super::{Repair, gap_notices};
-use crate::federation::Peering;
 use crate::federation::sequence::{self, Claims};
 use crate::notice;
 use crate::payload::Payload;
@@ -87,7 +86,8 @@ impl Repair<'_> {
         let state = &self.room.federation;
         let peering = state.peering(peer).filter(|it| info.standby() == Some(peer) && it.is_unsynced_uplink())?;
         let acked = peering.row().tx_acked;
-        let shared_after = state.peering(info.shares().source()?).and_then(Peering::acked_since).unwrap_or(acked);
+        let shared_after =
+            state.peering(info.shares().source()?).and_then(|peering| peering.gaps.acked_since()).unwrap_or(acked);
         let remembered_since = resumed.remembers.map(|period| self.now.wall.minus(period)).unwrap_or_default();
 
         // A reloaded room has the ids of its own messages only in the join history.

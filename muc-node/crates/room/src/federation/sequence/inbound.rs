@@ -28,7 +28,7 @@ impl Sequence<'_> {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return false };
         match peering.accept(id, fmuc.p.as_deref()) {
             SequenceCheck::Next => {
-                let has_refused = peering.record_refusals(fmuc.proof.refused);
+                let has_refused = peering.receive.record_refusals(fmuc.proof.refused);
                 self.room.federation.save(peer, &mut self.room.outbox);
                 if has_refused {
                     // A standby does not pass on what it refuses, but the preferred upstream room may.
@@ -49,7 +49,7 @@ impl Sequence<'_> {
     pub(in crate::federation) fn schedule_ack(&mut self, peer: &BareJid) {
         let (timers, now) = (self.policy().peer_timers(peer), self.now.mono);
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.schedule_ack(timers, now);
+            peering.receive.schedule_ack(timers, now);
         }
     }
 
@@ -60,7 +60,7 @@ impl Sequence<'_> {
         let Some(seq) = self.room.federation.lineage.acked_position(&self.room.info, &self.room.log, h) else { return };
         let now = self.now.mono;
         let has_advanced = self.room.federation.peering_mut(peer).is_some_and(|peering| {
-            peering.prepare_first_ack(seq, &mut self.room.outbox);
+            peering.gap_ledger().prepare_first_ack(seq, &mut self.room.outbox);
             peering.record_ack(seq, now)
         });
         // Retention keeps the messages after the stored position. A sequenced stanza saves the peering in any case.
@@ -114,9 +114,9 @@ impl Sequence<'_> {
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
             if stanza.content.has("delay", ns::DELAY) {
-                peering.record_catch_up(self.now.mono);
+                peering.receive.record_catch_up(self.now.mono);
             } else {
-                peering.record_live_message(self.now.mono);
+                peering.roster.record_live_message(self.now.mono);
             }
         }
         if !stanza.content.has("delay", ns::DELAY) {
@@ -127,14 +127,14 @@ impl Sequence<'_> {
             && !is_transient_message(&sanitize_message(&stanza.content))
         {
             if let Some(peering) = self.room.federation.peering_mut(peer) {
-                peering.record_live_message(self.now.mono);
+                peering.roster.record_live_message(self.now.mono);
             }
             let id = wire::stanza_id(&stanza.content, peer).map(|(_, id)| id);
             if !self
                 .room
                 .federation
                 .peering_mut(peer)
-                .is_some_and(|peering| peering.accept_forwarded(id, fmuc.p.as_deref()))
+                .is_some_and(|peering| peering.receive.accept_forwarded(id, fmuc.p.as_deref()))
             {
                 return self.room.joins().drive_peering(peer, Event::Lost(Loss::Gap));
             }
@@ -153,7 +153,7 @@ impl Sequence<'_> {
             if state == Some(PeeringState::Syncing) {
                 self.room.joins().with_bulk_transfer(peer, |this| this.end_upstream_sync(peer, fmuc));
             } else if syncing && let Some(peering) = self.room.federation.peering_mut(peer) {
-                peering.end_backlog();
+                peering.roster.end_backlog();
             } else {
                 self.room.sender().joins().reannounce_to_openfire(peer);
             }

@@ -210,7 +210,7 @@ impl Sequence<'_> {
         received.syncing
             && received.kind == LogKind::Message
             && self.now.wall.since(logged.written_at()) > MAX_NOTIFIED_HISTORY_AGE
-            && !self.room.federation.peering(received.peer).is_some_and(Peering::is_resync)
+            && !self.room.federation.peering(received.peer).is_some_and(|peering| peering.roster.is_resync())
             && !is_conversation(self.room.info.jid())
     }
 

@@ -22,7 +22,7 @@ const MAX_SLOW_LINK_UNACKED: usize = 1024;
 impl Sequence<'_> {
     /// Treats each peering with too many unacknowledged stanzas as lost. A sync then resends them from the log.
     pub(in crate::federation) fn end_overflowing_peerings(&mut self) {
-        let overflowing = self.room.federation.peerings().filter(|(_, peering)| peering.is_overflowing());
+        let overflowing = self.room.federation.peerings().filter(|(_, peering)| peering.send.is_overflowing());
         for peer in overflowing.map(|(peer, _)| peer.clone()).collect::<Vec<_>>() {
             self.room.joins().drive_peering(&peer, Event::Lost(Loss::Overflow));
         }
@@ -41,7 +41,8 @@ impl Sequence<'_> {
     ) {
         let (mark, (cursor, cursor_at)) = (self.room.outbox.mark(), catchup.cursor());
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            let counted = peering.gap_before_page((cursor, cursor_at), &page, deleted, &mut self.room.outbox);
+            let counted =
+                peering.gap_ledger().gap_before_page((cursor, cursor_at), &page, deleted, &mut self.room.outbox);
             let uncounted = peering.has_untracked_gap(catchup.gaps(&page), &page).then(Gap::default);
             if let Some(gap) = uncounted.or(counted) {
                 self.room.sender().repair().report_outbound_gap(peer, gap, cursor);
@@ -57,7 +58,7 @@ impl Sequence<'_> {
             |row: &LogRow| row.kind == LogKind::Message && !row.nick.is_empty() && row.ingress.as_ref() != Some(peer);
         // For a peer that starts over, one page is no more than the join history.
         let is_slow = self.room.info.has_slow_link(peer)
-            && !self.room.federation.peering(peer).is_some_and(Peering::is_placed_by_time);
+            && !self.room.federation.peering(peer).is_some_and(|peering| peering.send.is_placed_by_time());
         if is_first_page && (has_more || is_slow && page.iter().any(is_owed)) {
             self.sender().announce_backlog(peer);
         }
@@ -69,7 +70,7 @@ impl Sequence<'_> {
         if has_more {
             self.room.delivery.pause_catchup(catchup);
             return match self.room.federation.peering_mut(peer) {
-                Some(peering) if !peering.is_warren() => peering.await_page_written(self.now.mono),
+                Some(peering) if !peering.is_warren() => peering.send.await_page_written(self.now.mono),
                 _ => self.sender().resume_peer_catchup(peer),
             };
         }
@@ -87,7 +88,7 @@ impl Sequence<'_> {
         let (seq, info) = (logged.row.seq, &self.room.info);
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         // A replica forwards its users' messages without logging them, so it could not send them from the store.
-        if peering.unacknowledged() >= MAX_SLOW_LINK_UNACKED && info.has_slow_link(peer) && !info.is_replica() {
+        if peering.send.unacknowledged() >= MAX_SLOW_LINK_UNACKED && info.has_slow_link(peer) && !info.is_replica() {
             return self.room.delivery.throttle_peer(peer, Seq(seq.0.saturating_sub(1)));
         }
         if peering.release_sent_rows(seq) {
@@ -116,11 +117,9 @@ impl Sequence<'_> {
         let after_list = logged.row.seq > catchup.head_at_start;
         let include_own = !after_list && self.room.federation.peering(peer).is_some_and(Peering::wants_full_archive);
         let is_skipped = !after_list
-            && self
-                .room
-                .federation
-                .peering(peer)
-                .is_some_and(|it| it.skips(&logged.row) || it.parts.covered.contains(logged, self.room.info.jid()));
+            && self.room.federation.peering(peer).is_some_and(|it| {
+                it.send.skips(&logged.row) || it.parts.covered.contains(logged, self.room.info.jid())
+            });
         if is_skipped || self.room.federation.peer_already_has(peer, logged) && !include_own {
             return;
         }
@@ -161,7 +160,7 @@ impl SequenceSender<'_> {
     /// while more than the last page is unacknowledged, so at most two pages are in memory or in transit.
     pub(in crate::federation) fn resume_peer_catchup(&mut self, peer: &BareJid) {
         let Some(window) = self.room.delivery.last_page_rows(peer) else { return };
-        if self.room.federation.peering(peer).is_none_or(|peering| peering.unacknowledged() <= window) {
+        if self.room.federation.peering(peer).is_none_or(|peering| peering.send.unacknowledged() <= window) {
             let is_target = |target: &Target| matches!(target, Target::Peer(to) if to == peer);
             self.room.delivery.resume_catchup(is_target, self.room.info, self.room.log, self.room.outbox);
         }
@@ -188,7 +187,7 @@ impl SequenceSender<'_> {
             .map(|o| o.sessions[0].jid.to_string());
         let synced = El::ns("synced", ns::WARREN_FMUC).attr_opt("with", with);
         let s = self.room.status().ack_element(peer).attr_opt("p", p).attr_opt("h", h);
-        let diff = self.room.federation.peering_mut(peer).and_then(Peering::take_occupant_diff);
+        let diff = self.room.federation.peering_mut(peer).and_then(|peering| peering.roster.take_occupant_diff());
         let fmuc = wire::control_element().child(synced).child(s).children(self.room.joins().sync_element(peer));
         self.room.send_control(peer, diff.iter().fold(fmuc, |fmuc, diff| fmuc.child(wire::diff_element(diff))));
         if let Some(peering) = self.room.federation.peering_mut(peer) {

@@ -7,7 +7,7 @@ use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, n
 
 use super::receipts::Envelope;
 use super::{Sequence, SequenceSender};
-use crate::feature::private::{self, NO_PRIVATE_MESSAGES, NOT_ALLOWED, PrivateMessage};
+use crate::feature::private::{self, PrivateMessage};
 use crate::feature::sanitize_message;
 use crate::payload::Leave;
 use crate::state::{Home, Nick, Occupant, Refusal};
@@ -34,7 +34,7 @@ impl Sequence<'_> {
             |target: &&Occupant| fmuc.recipient.as_ref().is_none_or(|recipient| *recipient == target.bare());
         let result = match self.room.occupants.get(to.as_str()).filter(is_recipient).map(Occupant::peer) {
             _ if !private::may_send_private(&self.room.info, &self.room.occupants, &sender) => {
-                Err((ErrorType::Auth, Condition::Forbidden, NO_PRIVATE_MESSAGES))
+                Err((ErrorType::Auth, Condition::Forbidden, private::NOT_ALLOWED))
             }
             None => Err(NO_SUCH_OCCUPANT),
             Some(Some(next)) if next == peer => return,

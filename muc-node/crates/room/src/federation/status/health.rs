@@ -33,7 +33,7 @@ impl HealthSender<'_> {
         }
         for (peer, bytes) in room.outbox.peer_stanzas_since(mark) {
             if let Some(peering) = room.federation.peering_mut(peer) {
-                peering.health_mut().count_sent(bytes);
+                peering.health.count_sent(bytes);
             }
         }
         self.update_health_in(..);
@@ -69,7 +69,7 @@ impl HealthSender<'_> {
         if self.policy().lacks_vouch(peer, user)
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.health_mut().refused_here().insert(user, Some(peer));
+            peering.health.refused_here().insert(user, Some(peer));
         }
     }
 
@@ -82,7 +82,7 @@ impl HealthSender<'_> {
             && let Some((via, _)) = self.topology().route_via_other_peer(peer, user)
             && let Some(peering) = self.room.federation.peering_mut(peer).filter(|peering| peering.is_warren())
         {
-            peering.health_mut().refused_by_peer().insert(user, Some(&via));
+            peering.health.refused_by_peer().insert(user, Some(&via));
         }
     }
 }

@@ -460,9 +460,11 @@ fn connection_of(room: &Room, peering: &Peering, awaits_synced: bool, now: Now) 
         return Connection::Down(Fault::Unreachable, now.wall);
     }
     // A downstream room may send its missed messages only after it has received this room's.
-    let is_sending = || peering.unacknowledged() > 0 || room.delivery.is_syncing(health.peer);
+    let is_sending = || peering.send.unacknowledged() > 0 || room.delivery.is_syncing(health.peer);
     match (peering.state(), peering.direction()) {
-        (PeeringState::Up, _) if awaits_synced && is_sending() || peering.awaits_backlog() => Connection::Recovering,
+        (PeeringState::Up, _) if awaits_synced && is_sending() || peering.roster.awaits_backlog() => {
+            Connection::Recovering
+        }
         // A downlink becomes idle only when its peer reports that it is empty, which shows that the peer is reachable.
         (PeeringState::Up | PeeringState::Leaving, _) | (PeeringState::Idle, Direction::Downlink) => Connection::Up,
         (PeeringState::Idle, Direction::Uplink) if !awaits_rejoin(room) => Connection::Unused,

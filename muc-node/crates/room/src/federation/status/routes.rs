@@ -16,7 +16,7 @@ use crate::federation::{FederationView, Peering};
 pub(super) fn passed_position(room: FederationView<'_>, peer: &BareJid) -> Seq {
     let Some(peering) = room.federation.peering(peer) else { return Seq(0) };
     let is_drained =
-        peering.state() == PeeringState::Up && peering.unacknowledged() == 0 && !room.delivery.is_syncing(peer);
+        peering.state() == PeeringState::Up && peering.send.unacknowledged() == 0 && !room.delivery.is_syncing(peer);
     if is_drained { room.log.head() } else { peering.row().tx_acked }
 }
 

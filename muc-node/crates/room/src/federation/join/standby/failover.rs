@@ -200,7 +200,7 @@ impl Joins<'_> {
     /// Probes or joins the hub without waiting for a response to the last attempt.
     fn retry_hub(&mut self, hub: &BareJid) {
         if let Some(peering) = self.room.federation.peering_mut(hub) {
-            peering.abandon_join();
+            peering.numbering.abandon_join();
         }
         self.drive_peering(hub, Event::RejoinRequested);
     }
@@ -236,7 +236,7 @@ impl Joins<'_> {
         }
         // A join that is still on its way to the hub does not name what the standby will deliver.
         if let Some(peering) = self.room.federation.peering_mut(&hub) {
-            peering.number_join(self.now);
+            peering.numbering.number_join(self.now);
         }
         self.failover().ready_until = Duration::ZERO;
         self.failover().is_sketch_outdated = false;

@@ -60,7 +60,7 @@ impl Repair<'_> {
             && (is_relay || self.may_have_authors_in(gap))
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.record_unreached(Missed { gap, unreached }, &mut self.room.outbox);
+            peering.gap_ledger().record_unreached(Missed { gap, unreached }, &mut self.room.outbox);
             self.post_gap_notices(peer);
         }
     }

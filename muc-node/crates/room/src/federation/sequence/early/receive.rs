@@ -83,7 +83,7 @@ impl Sequence<'_> {
             return;
         }
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.record_catch_up(self.now.mono);
+            peering.receive.record_catch_up(self.now.mono);
         }
         if is_due {
             self.log_turn(peer, id);

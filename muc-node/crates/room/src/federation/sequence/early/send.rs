@@ -201,7 +201,7 @@ impl SequenceSender<'_> {
         let early = &self.room.federation.early;
         let is_syncing = peering.state() == PeeringState::Syncing;
         let position =
-            peering.row().tx_acked.max(if is_syncing { peering.resync_after() } else { copies.backlog_after });
+            peering.row().tx_acked.max(if is_syncing { peering.send.resync_after() } else { copies.backlog_after });
         let is_delivered = |it: &Candidate| {
             self.room.federation.came_from(it.ingress.as_ref(), peer) || it.turn.is_some_and(|at| at <= position)
         };
@@ -237,7 +237,7 @@ impl SequenceSender<'_> {
         if is_catching_up || peering.state() != PeeringState::Up {
             return true;
         }
-        let mut ahead = peering.unacknowledged_entries().take_while(|(seq, _)| *seq < turn);
+        let mut ahead = peering.send.unacknowledged_entries().take_while(|(seq, _)| *seq < turn);
         if priority == Priority::Urgent {
             let needed = if self.room.info.has_slow_link(peer) { 1 } else { MIN_PASSED_STANZAS };
             return ahead.nth(needed - 1).is_some();

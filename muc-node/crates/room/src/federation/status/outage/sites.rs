@@ -44,7 +44,7 @@ pub(crate) fn site_states<'a>(room: &'a Room, indirect: &'a BTreeSet<Arc<str>>) 
         let state = match connection_of(room, peering, false, room.outbox.now()) {
             Connection::Down(Fault::Unreachable, _) => SiteState::Unreachable,
             Connection::Down(Fault::Refused, _) => SiteState::Refused,
-            Connection::Recovering if peering.awaits_backlog() => SiteState::Reachable,
+            Connection::Recovering if peering.roster.awaits_backlog() => SiteState::Reachable,
             // An attempt to reconnect does not end the outage.
             Connection::Recovering if was_unreachable => SiteState::Unreachable,
             Connection::Recovering => SiteState::Connecting,
