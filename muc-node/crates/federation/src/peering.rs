@@ -6,7 +6,6 @@
 
 mod deadlines;
 mod deletions;
-mod duplex;
 mod event;
 mod gap_ledger;
 mod health;

@@ -8,7 +8,6 @@ pub mod conversation;
 mod erasure;
 mod extensions;
 mod mention;
-mod unheard;
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -27,11 +26,10 @@ use crate::status::Proof;
 use crate::{Gap, OccupantDiff, OccupantSketch, Sketch, Version};
 
 pub use announcement::{Announcement, Known, Topic};
-pub use control::{BanSignal, Control, EarlyReceipt, EarlySignal, Resumed, StandbySignal};
+pub use control::{BanSignal, Control, EarlyReceipt, EarlySignal, Outcome, Resumed, StandbySignal, Unheard};
 pub use erasure::{EraseSignal, SiteState, SiteStates};
 pub use extensions::{EarlyOffer, Extensions, SummaryOffer};
 pub use mention::{MAX_MENTIONS, Mention, range_of};
-pub use unheard::{Outcome, Unheard};
 
 /// A message with more files, or more links to them, has only plain links. This bounds its growth on output.
 pub const MAX_FILES: usize = 16;

@@ -19,7 +19,7 @@ use crate::store_tools::Author;
 pub use crate::feature::erased_users::ErasedUsers;
 pub use crate::federation::presence::listing_removal;
 pub use crate::federation::removal::{request_rows, stored_site_states};
-pub use warren_federation::wire::{SiteState, SiteStates};
+pub use warren_federation::{SiteState, SiteStates};
 
 /// The erasure of a user from one room.
 ///

@@ -60,10 +60,9 @@ pub use notice::notice_type;
 pub use room::Room;
 pub use state::{FaultInjection, HISTORY_WINDOW};
 pub use warren_federation::files::TransferFailure;
-pub use warren_federation::sharing::CopyKind;
 pub use warren_federation::sharing::copy::{self, on_demand_upstream};
 pub use warren_federation::wire::is_peer_join;
 pub use warren_federation::{
-    Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason, Retry,
-    received_bytes, versioned,
+    CopyKind, Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason,
+    Retry, received_bytes, versioned,
 };

@@ -8,7 +8,7 @@ use serde_bytes::ByteBuf;
 use warren_model::files::FileId;
 use warren_model::{Affiliation, Role, UnixMs};
 
-pub use warren_federation::wire::Mention;
+pub use warren_federation::Mention;
 
 /// The payload of a room log row. The comment on each variant names the values of the row's `kind` column that use it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

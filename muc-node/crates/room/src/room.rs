@@ -9,8 +9,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use smallvec::SmallVec;
-use warren_federation::PeeringHealth;
-use warren_federation::sharing::Shares;
+use warren_federation::{PeeringHealth, Shares};
 use warren_model::archive_order::ArchiveOrder;
 use warren_model::{
     Affiliation, Direction, Epoch, Generation, LogKind, Now, PeeringStatus, Role, RoomConfig, RoomId, RoomRows, Seq,

@@ -10,8 +10,7 @@ use jid::BareJid;
 use warren_model::files::{FileRow, FileState};
 use warren_model::{Direction, PeeringState};
 
-use super::download::{Download, Limits, Step};
-use super::failure::TransferFailure;
+use super::download::{Download, Limits, Step, TransferFailure};
 use super::signal::Absence;
 use crate::Policy;
 use crate::peering::Peering;

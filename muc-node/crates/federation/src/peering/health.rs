@@ -9,7 +9,7 @@ use jid::BareJid;
 use warren_model::{Direction, Now, PeerTimers, PeeringRow, PeeringState, PeeringStatus, Seq, UnixMs};
 
 use super::Peering;
-use super::duplex::Backlog;
+use super::sync::Backlog;
 use super::unvouched::{Roster, Unvouched};
 use crate::{Loss, PeeringEvent, PeeringHealth, PeeringReason, Policy};
 

@@ -6,8 +6,8 @@ use std::time::Duration;
 use jid::Jid;
 use warren_model::{RoomInstance, Seq};
 
-use super::duplex::Backlog;
 use super::plain::MAX_PENDING_LEAVES;
+use super::sync::Backlog;
 use crate::{Nick, OccupantDiff, OccupantSketch};
 
 /// The exchange of occupant lists that follows a join.

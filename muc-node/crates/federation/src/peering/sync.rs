@@ -1,5 +1,8 @@
 //! The state of a join and of the sync that follows it, on the downstream and the upstream side. In a sync, each room
 //! sends its occupants and the messages that the other room lacks.
+//!
+//! Lets both directions catch up at once. With `<backlog/>`, the upstream room ends the sync before it sends the missed
+//! messages. They follow while the peering is up, and the subject still marks their end.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,7 +10,6 @@ use jid::Jid;
 use warren_model::{Direction, Flavour, Now, PeeringState, RoomInstance, Seq, UnixMs};
 
 use super::Peering;
-use super::duplex::Backlog;
 use crate::wire::Fmuc;
 use crate::{Nick, OccupantSketch};
 
@@ -185,5 +187,28 @@ impl<S: Default> Peering<S> {
     /// room.
     pub fn has_synced_as_plain(&self) -> bool {
         self.row.peer_session == Some(PLAIN_SESSION)
+    }
+}
+
+/// With this many stanzas unacknowledged, a further one is assumed to wait for a slow link.
+const MIN_QUEUED_STANZAS: usize = 16;
+
+/// The reason for which the upstream room has a backlog.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Backlog {
+    Outage,
+    /// This room was not joined.
+    History,
+}
+
+impl<S: Default> Peering<S> {
+    /// Downstream side: whether the response to the join has started, and its subject has not arrived.
+    pub fn is_receiving_response(&self) -> bool {
+        self.row.state == PeeringState::Syncing || self.roster.awaits_backlog()
+    }
+
+    /// Whether acknowledgements must pass this room's queued stanzas, so that the peer's catch-up does not stall.
+    pub fn acks_overtake(&self) -> bool {
+        self.receive.has_priority_acks && self.send.unacked.len() >= MIN_QUEUED_STANZAS && !self.may_have_queued_join()
     }
 }

@@ -95,7 +95,7 @@ pub(crate) fn destroy_room(
 /// Disconnects from all federated rooms, removes all local occupants, answers `request` and deletes the room. `details`
 /// gives the cause that the occupants see.
 pub(crate) fn close_and_delete(room: &mut Room, cause: Deletion, details: &Leave, request: Option<&Incoming<'_>>) {
-    room.federation().close_all();
+    room.federation().joins().close_all();
     let local = room.occupants.local();
     let sessions: Vec<_> = local.flat_map(|o| o.sessions.iter().map(|s| (o.nick.clone(), s.clone()))).collect();
     // Each session receives only its own unavailable presence, and not those of the other occupants.

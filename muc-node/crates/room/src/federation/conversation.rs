@@ -13,11 +13,9 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
-use warren_federation::Record;
-use warren_federation::peering::Event;
 use warren_federation::records::key;
 use warren_federation::wire::conversation::{Delivery, Offer};
-use warren_federation::wire::{self, Control, Fmuc};
+use warren_federation::{Control, Event, Fmuc, Record, wire};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Direction, Flavour, PeeringRow, PeeringState, RecordRow, RoomInstance, Seq, UnixMs};
 use warren_xmpp::{El, Kind, PresenceType, Stanza};

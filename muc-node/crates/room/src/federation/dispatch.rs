@@ -3,10 +3,9 @@
 mod events;
 
 use jid::{BareJid, Jid};
-use warren_federation::peering::Event;
-use warren_federation::wire::{Announcement, Control, Fmuc, is_ack_only, is_join};
-use warren_federation::{JoinRefusal, Policy, Version, received_bytes};
-use warren_model::{Now, PeeringState};
+use warren_federation::wire::{is_ack_only, is_join};
+use warren_federation::{Announcement, Control, Event, Fmuc, JoinRefusal, Version, received_bytes};
+use warren_model::PeeringState;
 use warren_xmpp::{Kind, PresenceType, Stanza};
 
 use super::conversation::Conversation;
@@ -18,31 +17,20 @@ use super::removal::{Erasures, Removal};
 use super::sequence::Sequence;
 use super::sharing::Sharing;
 use super::status::{DeliveryStatus, Health};
-use super::{PeerFeature, Sender, Topology};
+use super::{PeerFeature, Sender};
 use crate::room::Room;
 
 pub(super) use events::awake_row;
 
-/// Runs the federation protocol on a borrowed room. It is returned by [`Room::federation`].
-///
-/// It needs the whole room, because a peer's stanza has the same consequences as a local user's: it appends to the log,
-/// changes the occupants and is broadcast.
+/// Passes a room's inputs to the parts of federation, and decides nothing itself. It is returned by
+/// [`Room::federation`], through which the room's features also reach the parts.
 pub(crate) struct Federation<'a> {
-    pub(super) room: &'a mut Room,
-    pub(super) now: Now,
+    room: &'a mut Room,
 }
 
 impl<'a> Federation<'a> {
     pub(crate) fn new(room: &'a mut Room) -> Self {
-        Self { now: room.outbox.now(), room }
-    }
-
-    pub(super) fn policy(&self) -> Policy<'_> {
-        self.room.info.policy()
-    }
-
-    pub(super) fn topology(&self) -> Topology<'_> {
-        self.room.topology()
+        Self { room }
     }
 
     pub(crate) fn joins(self) -> Joins<'a> {
@@ -92,9 +80,7 @@ impl<'a> Federation<'a> {
     pub(crate) fn sender(self) -> Sender<'a> {
         self.room.sender()
     }
-}
 
-impl Federation<'_> {
     /// Offers a stanza to the parts that handle it even without a peering, and then handles it if it is from a peer.
     /// Returns false if it is a user's stanza.
     pub(crate) fn intercept(&mut self, stanza: &Stanza, from: &Jid) -> bool {
@@ -104,7 +90,7 @@ impl Federation<'_> {
         {
             return true;
         }
-        let is_from_peer = self.topology().is_federation_stanza(stanza, from);
+        let is_from_peer = self.room.topology().is_federation_stanza(stanza, from);
         if is_from_peer {
             self.handle_stanza(stanza, from);
         }
@@ -157,13 +143,13 @@ impl Federation<'_> {
         let Some(mut fmuc) = Fmuc::read(&stanza.content) else {
             return self.room.joins().handle_non_fmuc_stanza(peer, stanza);
         };
-        if !self.policy().may_be_warren(peer) {
+        if !self.room.info.policy().may_be_warren(peer) {
             fmuc = fmuc.without_extensions();
         }
         if self.room.sharing().intercept_for_sharing(peer, stanza, &fmuc) {
             return;
         }
-        if !self.policy().is_allowed_peer(peer) {
+        if !self.room.info.policy().is_allowed_peer(peer) {
             if is_join(stanza) {
                 self.room.sender().presence().reject_peer(peer, JoinRefusal::SiteNotAllowed);
             }
@@ -173,17 +159,13 @@ impl Federation<'_> {
         if let Some(Control::File(signal)) = fmuc.control {
             return self.room.files().handle_file_signal(peer, signal);
         }
-        let now = self.now.mono;
+
         if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.record_received(now);
+            peering.record_received(self.room.outbox.now().mono);
         }
         self.room.sender().joins().detect_openfire(peer, stanza, &fmuc);
-        if self
-            .room
-            .federation
-            .peering(peer)
-            .is_some_and(|peering| peering.is_plain_downlink() && peering.state() == PeeringState::Down)
-        {
+        let peering = self.room.federation.peering(peer);
+        if peering.is_some_and(|peering| peering.is_plain_downlink() && peering.state() == PeeringState::Down) {
             self.room.joins().drive_peering(peer, Event::Reachable);
         }
         match stanza.head.kind() {
@@ -197,43 +179,20 @@ impl Federation<'_> {
         if self.handle_peer_control(peer, fmuc) {
             return;
         }
-        let occupant = if self.topology().is_openfire(peer) {
-            join::openfire_presence_target(self.topology(), peer, from, stanza, fmuc)
+        let occupant = if self.room.topology().is_openfire(peer) {
+            join::openfire_presence_target(self.room.topology(), peer, from, stanza, fmuc)
         } else {
             fmuc.from.clone().zip(from.resource().map(ToOwned::to_owned))
         };
         if is_join(stanza) && fmuc.peering && fmuc.from.is_none() {
-            return self.room.joins().with_bulk_transfer(peer, |this| this.handle_peer_join(peer, None, stanza, fmuc));
+            return self.room.joins().handle_peer_join(peer, None, stanza, fmuc);
         }
         let Some((user, nick)) = occupant else { return };
         if self.room.removal().handle_remote_kick(peer, &user, stanza, fmuc) {
             return;
         }
-        if is_join(stanza) && fmuc.peering {
-            return self
-                .room
-                .joins()
-                .with_bulk_transfer(peer, |this| this.handle_peer_join(peer, Some((&user, &nick)), stanza, fmuc));
-        }
-        // A peer without Warren's extensions asks to federate by sending an ordinary join. Decide whether this presence
-        // is such a request.
-        //
-        // An active Warren peer also sends presences that look like joins, but they only announce its occupants.
-        // Treating one as a request would reset the peering. That peer's real requests contain `<peering/>` and were
-        // handled above.
-        let in_use = self
-            .room
-            .federation
-            .peering(peer)
-            .is_some_and(|peering| peering.is_warren() && peering.state() != PeeringState::Idle);
-        let expected = !self.topology().is_uplink_or_candidate(peer)
-            || join::is_reverse_openfire_join(self.topology(), peer, stanza);
-        if is_join(stanza) && !fmuc.has_warren_extensions() && !self.room.federation.is_up(peer) && expected && !in_use
-        {
-            return self
-                .room
-                .joins()
-                .with_bulk_transfer(peer, |this| this.handle_peer_join(peer, Some((&user, &nick)), stanza, fmuc));
+        if is_join(stanza) && (fmuc.peering || self.room.topology().is_plain_join(peer, stanza, fmuc)) {
+            return self.room.joins().handle_peer_join(peer, Some((&user, &nick)), stanza, fmuc);
         }
         if let (Some(people), Some(peering)) = (&fmuc.sketch, self.room.federation.peering_mut(peer)) {
             peering.store_sketch(people.clone());

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::wire::Extensions;
+use warren_federation::Extensions;
 use warren_model::{RecordRow, RoomInstance, Seq};
 
 use super::files::Transfers;

@@ -3,7 +3,6 @@ mod clock;
 mod downstream;
 mod drive;
 mod extensions;
-mod maintenance;
 mod openfire;
 mod reconnect;
 mod standby;
@@ -13,7 +12,7 @@ mod uplinks;
 mod upstream;
 
 pub(super) use announcements::Announcements;
-pub(super) use openfire::{OCCUPANT_QUERY_ID, is_reverse_openfire_join, openfire_presence_target};
+pub(super) use openfire::{OCCUPANT_QUERY_ID, openfire_presence_target};
 pub(super) use reconnect::SyncPrecedence;
 pub use reconnect::{Fingerprint, is_paused_at, matching_peerings, precedence_at, unconfirmed_peerings};
 pub(super) use standby::StandbyState;

@@ -11,6 +11,6 @@ pub(crate) use listings::Listings;
 pub use listings::listing_removal;
 pub(super) use nicks::{local_actor_nick, local_nick_for, without_alias};
 pub(super) use reconcile::{diff_occupants, unchanged_occupants};
-pub(super) use summary::Summary;
+pub(super) use summary::{Summary, TotalsTimer};
 
 part!(presence: struct Presence, struct PresenceSender);

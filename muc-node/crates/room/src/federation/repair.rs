@@ -4,6 +4,8 @@ mod lineage;
 mod position;
 mod standby;
 
+use lineage::Located;
+
 pub(super) use continuity::Continuity;
 pub(super) use gap_notices::has_report;
 pub(super) use lineage::{Admission, Lineage, PastAdmission};

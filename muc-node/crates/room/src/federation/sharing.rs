@@ -16,7 +16,6 @@
 mod access;
 mod adoption;
 mod all_sites;
-mod checks;
 mod delegation;
 mod derivation;
 mod disclosure;
@@ -30,7 +29,6 @@ mod offers;
 mod on_demand;
 mod remote_owners;
 mod restore;
-mod restriction;
 mod snapshot;
 mod state_recovery;
 
@@ -38,13 +36,14 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_federation::sharing::terms::Assembly;
-use warren_federation::sharing::{MAX_ID_CHARS, Shares, Signal, Source, element, presence, truncate, version_of};
-use warren_federation::wire::{self, Control, Fmuc};
-use warren_federation::{Record, Retry, Version};
+use warren_federation::sharing::{MAX_ID_CHARS, Signal, Source, element, presence, truncate, version_of};
+use warren_federation::{Control, Fmuc, Record, Retry, Shares, Version, wire};
 use warren_model::RecordRow;
 use warren_model::conversation::is_conversation;
 use warren_xmpp::{El, Kind, Stanza};
 
+use access::{Access, Key};
+use offers::Offer;
 use snapshot::SavedSnapshot;
 
 use super::{PeerFeature, Topology};
@@ -86,7 +85,7 @@ pub(crate) struct SharingState {
     /// A recovering source ignores this copy's joins until its next offer.
     has_sent_state: bool,
     /// Whether the node still lacks service-wide bans that this room has recovered.
-    pub(super) has_unstored_bans: bool,
+    has_unstored_bans: bool,
     saved: Option<Box<SavedSnapshot>>,
 }
 
@@ -98,6 +97,10 @@ impl SharingState {
     /// The source of the saved snapshot. For a declared room, that is the hub which this site has replaced.
     pub(super) fn former_source(&self) -> Option<&BareJid> {
         self.saved.as_ref().map(|saved| &saved.source)
+    }
+
+    pub(super) fn has_unstored_bans(&self) -> bool {
+        self.has_unstored_bans
     }
 
     /// Makes the room compare its offers with its state after the current input.

@@ -8,8 +8,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_federation::peering::Gaps;
-use warren_federation::wire::{self, Fmuc};
-use warren_federation::{GapStatus, PeeringHealth, Record, SeenMessages};
+use warren_federation::{Fmuc, GapStatus, PeeringHealth, Record, wire};
 use warren_model::{
     ArchiveRef, Direction, FmucKeyRow, LogRow, Now, PeeringRow, PeeringState, PeeringStatus, RecordRow, Row, Seq,
 };
@@ -17,11 +16,11 @@ use warren_xmpp::{El, ns};
 
 use super::conversation::ConversationState;
 use super::join::{StandbyState, SyncPrecedence};
-use super::presence::{Listings, Summary};
+use super::presence::{Listings, Summary, TotalsTimer};
 use super::recovery::RecoveredIds;
 use super::removal::RemoteBans;
 use super::repair::{Continuity, Covered, Lineage};
-use super::sequence::{EarlyCopies, HeldMessages, Overtaking, Receipts, RecentReports, ReplicaQueue};
+use super::sequence::{EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue};
 use super::sharing::{Disclosure, SharingState};
 use super::status::Outages;
 use crate::payload::Payload;
@@ -38,31 +37,37 @@ pub(super) struct PeerParts {
     pub early: EarlyCopies,
 }
 
-/// A room's peerings, and the messages that it tracks across sites.
+/// A room's peerings, and the state of its parts. Each comment names the part that owns the fields below it. The contents
+/// of those fields are private to that part.
 #[derive(Debug, Default)]
 pub(crate) struct FederationState {
     pub(super) peerings: BTreeMap<BareJid, Peering>,
-    /// The ids of recently logged messages, for deduplication.
-    pub(super) seen: SeenMessages,
-    pub(super) recovered: RecoveredIds,
-    pub(super) lineage: Lineage,
-    pub(super) continuity: Continuity,
+    // `join`
     pub(super) standby: StandbyState,
-    /// The messages that this room, as a replica, has sent to its primary and that await confirmation.
+    // `sequence`
+    pub(super) seen: RecentIds,
     pub(super) replica: ReplicaQueue,
     pub(super) early: Overtaking,
-    pub(super) outages: Outages,
-    pub(super) receipts: Receipts,
-    pub(super) remote_bans: RemoteBans,
-    pub(crate) listings: Listings,
     pub(super) held: HeldMessages,
+    pub(super) receipts: Receipts,
     pub(super) unheard: RecentReports,
-    pub(super) disclosure: Disclosure,
+    // `repair`
+    pub(super) lineage: Lineage,
+    pub(super) continuity: Continuity,
+    // `recovery`
+    pub(super) recovered: RecoveredIds,
+    // `sharing`
     pub(crate) sharing: SharingState,
-    /// When to send the changed totals of [`super::summary`].
-    pub(super) totals_due: Option<Duration>,
-    /// Set in a private conversation between users of different sites.
+    pub(super) disclosure: Disclosure,
+    // `conversation`, only in a private conversation between users of different sites
     pub(super) conversation: Option<Box<ConversationState>>,
+    // `presence`
+    pub(crate) listings: Listings,
+    pub(super) totals: TotalsTimer,
+    // `removal`
+    pub(super) remote_bans: RemoteBans,
+    // `status`
+    pub(super) outages: Outages,
     /// Whether the record [`RecordRow::AWAKE`] exists.
     pub(super) is_awake: bool,
     upstream_deadline: Option<Duration>,
@@ -74,6 +79,7 @@ impl FederationState {
         let peerings = peerings.into_iter().map(|row| (row.peer.clone(), Peering::from_row(row, now))).collect();
         let mut state = Self {
             peerings,
+            seen: RecentIds::restore(ids),
             recovered: RecoveredIds::restore(records),
             lineage: Lineage::from_records(records),
             continuity: Continuity::from_records(records),
@@ -95,9 +101,7 @@ impl FederationState {
                 peering.restore_gaps(gaps, now.mono);
             }
         }
-        for row in ids {
-            state.seen.insert(row);
-        }
+
         state
     }
 
@@ -260,20 +264,6 @@ impl FederationState {
         let policy = info.policy();
         self.upstream_deadline =
             policy.on_demand_target().map(|upstream| now.mono + policy.peer_timers(upstream).ack_timeout * 2);
-    }
-
-    /// Adds the id of a message that originated in this room to the recent ids. Peers may name that id when they report
-    /// which messages they have.
-    pub(super) fn record_own_message_id(&mut self, logged: &DecodedRow, info: &RoomInfo) {
-        if let Payload::Message(message) = &logged.payload
-            && message.origin.is_none()
-        {
-            if !self.has_peers() {
-                return self.seen.omit(logged.row.seq);
-            }
-            let (id, row) = (info.id_of(&logged.row), &logged.row);
-            self.seen.insert(&FmucKeyRow { origin: info.jid().clone(), id, digest: 0, seq: row.seq, at: row.at });
-        }
     }
 
     /// Whether `peer` is upstream, and this copy has logged the entry at `seq` while it was withdrawn.

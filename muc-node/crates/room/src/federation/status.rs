@@ -20,7 +20,6 @@ mod messages;
 mod outage;
 mod review;
 mod routes;
-mod site_list;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
@@ -29,8 +28,7 @@ use jid::{BareJid, Jid};
 use warren_federation::status::{
     Answer, Answers, Ledger, MIN_BACKLOG_STANZAS, Progress, Question, Report, Signal, State,
 };
-use warren_federation::wire::{self, Fmuc};
-use warren_federation::{ReadId, Record};
+use warren_federation::{Fmuc, ReadId, Record, wire};
 use warren_model::{Direction, PeeringState, QueryResult, RecordRow, Seq};
 use warren_xmpp::{El, Head, Stanza, ns};
 

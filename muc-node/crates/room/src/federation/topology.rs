@@ -214,7 +214,7 @@ impl<'a> Topology<'a> {
             self.state.conversation.as_ref().and_then(|conversation| conversation.deadline()),
             self.state.sharing.deadline(),
             self.state.standby.deadline(),
-            self.state.totals_due,
+            self.state.totals.deadline(),
             self.state.receipts.deadline(self),
             self.state.outages.deadline(),
             self.state.disclosure.deadline(),

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use jid::BareJid;
-use warren_federation::Policy;
-use warren_federation::sharing::Shares;
+use warren_federation::{Policy, Shares};
 use warren_model::conversation::is_conversation;
 use warren_model::{
     Affiliation, Anonymity, Epoch, Generation, LogRow, Now, OutagePolicy, RemoteMembers, RemotePolicy, Role,

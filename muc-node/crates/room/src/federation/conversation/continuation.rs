@@ -14,8 +14,7 @@ use warren_model::recovery::{MAX_DURATION, RoomProgress};
 use warren_model::{Affiliation, PeerConfig, RoomInstance, RoomRows, UnixMs, Vouch};
 use warren_xmpp::El;
 
-use super::gate::Verdict;
-use super::{Conversation, ConversationState, CopyState, route};
+use super::{Conversation, ConversationState, CopyState, Verdict, route};
 use crate::federation::recovery::Gate;
 use crate::recovery_call::{Call, Holding};
 

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::wire::{self, Fmuc};
+use warren_federation::{Fmuc, wire};
 use warren_model::{LogKind, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, IqType, Kind, Stanza, StanzaWriter, ns};
 

@@ -11,8 +11,8 @@ use warren_federation::ReadId;
 use warren_model::{Query, QueryResult, Seq};
 use warren_xmpp::{Content, El, Head, IqType, MessageType, Stanza, StanzaWriter, ns};
 
-use super::gate::{ACCOUNT_TIMEOUT, Verdict};
-use super::{Conversation, ENDED};
+use super::gate::ACCOUNT_TIMEOUT;
+use super::{Conversation, ENDED, Verdict};
 use crate::feature::retract;
 use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::Payload;

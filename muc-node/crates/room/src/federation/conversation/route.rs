@@ -2,9 +2,8 @@
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::Site;
 use warren_federation::wire::conversation::{Delivery, Offer};
-use warren_federation::wire::{self, Control, Fmuc};
+use warren_federation::{Control, Fmuc, Site, wire};
 use warren_model::conversation::{is_conversation, next_site};
 use warren_model::{FederationConfig, RemoteMembers, Uplink};
 use warren_xmpp::{PresenceType, Stanza, StanzaWriter};

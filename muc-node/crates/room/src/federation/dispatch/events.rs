@@ -1,10 +1,7 @@
 //! Tells the parts about everything other than a peer's stanza. The order of the calls is the order of the room's output.
 
-use jid::BareJid;
-use warren_federation::Site;
-use warren_federation::peering::Event;
-use warren_federation::wire::Announcement;
-use warren_model::{Direction, PeeringState, RecordRow, RoomConfig, Row};
+use warren_federation::{Announcement, Event, Site};
+use warren_model::{RecordRow, RoomConfig, Row};
 
 use super::Federation;
 use crate::federation::PeerEvent;
@@ -63,7 +60,7 @@ impl Federation<'_> {
         self.room.conversation().reroute_conversation();
         if self.room.federation.has_peers() {
             for logged in self.room.log.history().iter() {
-                self.room.federation.outages.outgoing.record(logged);
+                self.room.federation.outages.record_outgoing(logged);
             }
         }
         self.room.joins().drive_all_peerings(Event::Loaded);
@@ -73,49 +70,13 @@ impl Federation<'_> {
         self.room.sender().sharing().update_disclosure(false);
     }
 
-    /// Closes the peerings that are no longer allowed and joins an upstream room if necessary. Called after a change of
-    /// the room's configuration or the site's list of allowed peers.
+    /// Called after a change of the room's configuration or the site's list of allowed peers.
     pub(in crate::federation) fn apply_policy(&mut self) {
         self.room.federation.sharing.invalidate();
         self.room.peer_features.transfers.invalidate();
         self.room.sender().sharing().update_disclosure(true);
         self.room.repair().review_hole();
-        let lapsed: Vec<_> = self
-            .room
-            .federation
-            .peerings()
-            .filter(|(peer, peering)| match peering.direction() {
-                Direction::Uplink => !self.policy().is_uplink_candidate(peer) || !self.policy().is_allowed_peer(peer),
-                Direction::Downlink => !self.policy().allows_downlink_from(peer),
-            })
-            .filter(|(_, peering)| peering.state() != PeeringState::Idle)
-            .map(|(peer, _)| peer.clone())
-            .collect();
-        for peer in lapsed {
-            self.room.joins().close_peering(&peer);
-        }
-        // Notify the upstream rooms to which this room no longer needs to stay joined. Normally, an upstream room ends
-        // the peering by itself when it sees this room's last occupant leave. But the previous configuration may have
-        // kept this room joined while it was empty, and then no occupant is left to leave.
-        let unneeded = |peer: &&BareJid| {
-            self.room.federation.has_uplink_to(peer)
-                && !self.topology().needs_uplink_to(peer)
-                && self.room.federation.is_up(peer)
-        };
-        for peer in self.room.federation.peers().filter(unneeded).cloned().collect::<Vec<_>>() {
-            self.room.sender().joins().send_gone(&peer);
-        }
-        self.room.joins().leave_unneeded_uplinks();
-        self.room.joins().select_uplink();
-    }
-
-    /// Closes all peerings because the room is ending.
-    pub(crate) fn close_all(&mut self) {
-        self.room.offers().withdraw_all_offers();
-        let peers: Vec<_> = self.room.federation.peers().cloned().collect();
-        for peer in peers {
-            self.room.joins().close_peering(&peer);
-        }
+        self.room.joins().review_peerings();
     }
 
     /// Passes an event to everything that keeps state about peers.
@@ -163,7 +124,7 @@ impl Federation<'_> {
         let is_awake = self.room.peer_features.is_busy()
             || self.room.conversation().is_conversation_busy()
             || self.room.features.push.has_urgent_messages()
-            || self.room.federation.sharing.has_unstored_bans
+            || self.room.federation.sharing.has_unstored_bans()
             || self.room.peer_features.offers.keeps_loaded(&self.room.info);
         if std::mem::replace(&mut self.room.federation.is_awake, is_awake) != is_awake {
             self.room.outbox.persist(if is_awake { awake_row() } else { Row::RecordGone(RecordRow::AWAKE.into()) });

@@ -6,8 +6,7 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::wire::{self, Fmuc};
-use warren_federation::{ClockSignal, PeerClock};
+use warren_federation::{ClockSignal, Fmuc, PeerClock, wire};
 use warren_model::UnixMs;
 use warren_xmpp::{El, ns};
 

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
-use warren_federation::peering::{Event, Response};
-use warren_federation::wire::{self, Fmuc, Resumed, peer_occupant_jid};
-use warren_federation::{Loss, PeeringEvent, PeeringReason};
+use warren_federation::peering::Response;
+use warren_federation::wire::{self, peer_occupant_jid};
+use warren_federation::{Event, Fmuc, Loss, PeeringEvent, PeeringReason, Resumed};
 use warren_model::{Direction, PeeringState, PeeringStatus, Row};
 use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 

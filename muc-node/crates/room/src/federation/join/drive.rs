@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::Loss;
-use warren_federation::peering::{Action, Event, PeeringContext};
+use warren_federation::peering::{Action, PeeringContext};
+use warren_federation::{Event, Loss};
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::broadcast::{LinkActivity, PathState};
 
@@ -14,6 +14,46 @@ use crate::payload::Cause;
 use crate::state::Target;
 
 impl Joins<'_> {
+    /// Closes the peerings that are no longer allowed, and joins an upstream room if necessary.
+    pub(in crate::federation) fn review_peerings(&mut self) {
+        let lapsed: Vec<_> = self
+            .room
+            .federation
+            .peerings()
+            .filter(|(peer, peering)| match peering.direction() {
+                Direction::Uplink => !self.policy().is_uplink_candidate(peer) || !self.policy().is_allowed_peer(peer),
+                Direction::Downlink => !self.policy().allows_downlink_from(peer),
+            })
+            .filter(|(_, peering)| peering.state() != PeeringState::Idle)
+            .map(|(peer, _)| peer.clone())
+            .collect();
+        for peer in lapsed {
+            self.close_peering(&peer);
+        }
+        // Notify the upstream rooms to which this room no longer needs to stay joined. Normally, an upstream room ends
+        // the peering by itself when it sees this room's last occupant leave. But the previous configuration may have
+        // kept this room joined while it was empty, and then no occupant is left to leave.
+        let unneeded = |peer: &&BareJid| {
+            self.room.federation.has_uplink_to(peer)
+                && !self.topology().needs_uplink_to(peer)
+                && self.room.federation.is_up(peer)
+        };
+        for peer in self.room.federation.peers().filter(unneeded).cloned().collect::<Vec<_>>() {
+            self.sender().send_gone(&peer);
+        }
+        self.leave_unneeded_uplinks();
+        self.select_uplink();
+    }
+
+    /// Closes all peerings because the room is ending.
+    pub(crate) fn close_all(&mut self) {
+        self.room.offers().withdraw_all_offers();
+        let peers: Vec<_> = self.room.federation.peers().cloned().collect();
+        for peer in peers {
+            self.close_peering(&peer);
+        }
+    }
+
     /// Passes an event to a peering and performs the resulting actions.
     pub(in crate::federation) fn drive_peering(&mut self, peer: &BareJid, event: Event) {
         let Some((direction, before)) =

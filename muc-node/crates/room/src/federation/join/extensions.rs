@@ -1,9 +1,7 @@
 //! Decides which extensions this room offers in a join or in its response, and applies the result.
 
 use jid::BareJid;
-use warren_federation::Site;
-use warren_federation::peering::Event;
-use warren_federation::wire::Extensions;
+use warren_federation::{Event, Extensions, Site};
 use warren_model::PeeringState;
 
 use super::{JoinSender, Joins};

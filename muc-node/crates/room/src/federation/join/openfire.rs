@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid, ResourcePart};
 use warren_federation::peering::DeferredResponse;
-use warren_federation::wire::{self, Control, Fmuc, MucUser, peer_occupant_jid};
+use warren_federation::wire::{self, peer_occupant_jid};
+use warren_federation::{Control, Fmuc, MucUser};
 use warren_model::{Direction, FlavourHint, PeeringState};
 use warren_xmpp::{El, IqType, PresenceType, Stanza, StanzaWriter, ns};
 
@@ -175,7 +176,7 @@ pub(in crate::federation) fn openfire_presence_target(
 /// Whether this stanza is a join from Openfire in the wrong direction: this room is configured to join Openfire, but
 /// Openfire is joining this room. This room accepts such a join, because Openfire would reject or ignore this room's
 /// own join.
-pub(in crate::federation) fn is_reverse_openfire_join(topology: Topology<'_>, peer: &BareJid, stanza: &Stanza) -> bool {
+pub(super) fn is_reverse_openfire_join(topology: Topology<'_>, peer: &BareJid, stanza: &Stanza) -> bool {
     let idle = !matches!(topology.state.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up));
     // Only a join is addressed to a full JID. When Openfire merely lists its occupants, it addresses the bare room JID.
     idle && topology.is_openfire(peer) && stanza.head.to.as_ref().is_some_and(|to| !to.is_bare())

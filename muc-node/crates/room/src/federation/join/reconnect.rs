@@ -13,8 +13,7 @@ mod outdated;
 mod precedence;
 
 use jid::BareJid;
-use warren_federation::peering::Event;
-use warren_federation::{Loss, Site};
+use warren_federation::{Event, Loss, Site};
 use warren_model::PeeringState;
 
 use super::extensions::offers_files;

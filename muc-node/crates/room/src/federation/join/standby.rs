@@ -12,7 +12,7 @@ mod failover;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::wire::StandbySignal;
+use warren_federation::StandbySignal;
 use warren_model::{PeeringState, RecordRow};
 
 use failback::Failback;

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::JoinRefusal;
-use warren_federation::peering::{DeferredResponse, Event};
+use warren_federation::peering::DeferredResponse;
+use warren_federation::{Event, JoinRefusal};
 use warren_model::{PeeringState, Row};
 
 use super::{JoinSender, Joins};

@@ -2,9 +2,9 @@
 //! another when their site switches to a different upstream room.
 
 use jid::{BareJid, Jid, ResourceRef};
-use warren_federation::PeeringReason;
 use warren_federation::peering::Numbering;
-use warren_federation::wire::{self, Announcement, Fmuc, MucUser, is_join};
+use warren_federation::wire::{self, is_join};
+use warren_federation::{Announcement, Fmuc, MucUser, PeeringReason};
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::{El, PresenceType, Stanza, ns};
 

@@ -5,7 +5,7 @@
 //! the other, so it has only one upstream room at a time.
 
 use jid::BareJid;
-use warren_federation::peering::Event;
+use warren_federation::Event;
 use warren_model::{Direction, PeeringState};
 
 use super::Joins;
@@ -15,10 +15,8 @@ impl Joins<'_> {
     /// Leaves the upstream rooms if no local or downstream occupant remains. Skips an upstream room if the
     /// configuration keeps this room joined to it while empty.
     pub(in crate::federation) fn leave_unneeded_uplinks(&mut self) {
-        let unneeded: Vec<_> = self
-            .room
-            .federation
-            .peers()
+        let peers = self.room.federation.peers();
+        let unneeded: Vec<_> = peers
             .filter(|peer| self.room.federation.has_uplink_to(peer) && !self.topology().needs_uplink_to(peer))
             .cloned()
             .collect();
@@ -67,13 +65,9 @@ impl Joins<'_> {
     /// reassigned to `peer`, and are removed later if `peer` does not list them. Peerings with less preferred upstream
     /// rooms are closed.
     pub(super) fn switch_uplink(&mut self, peer: &BareJid) {
-        let others: Vec<_> = self
-            .room
-            .federation
-            .peers()
-            .filter(|other| *other != peer && self.room.federation.has_uplink_to(other))
-            .cloned()
-            .collect();
+        let peers = self.room.federation.peers();
+        let others: Vec<_> =
+            peers.filter(|other| *other != peer && self.room.federation.has_uplink_to(other)).cloned().collect();
         for other in others {
             let occupants = self.room.occupants.of_peer(&other);
             let nicks: Vec<_> =

@@ -2,9 +2,8 @@
 //! node.
 
 use jid::{BareJid, Jid, ResourceRef};
-use warren_federation::peering::{DeferredResponse, Event, JoinRequest};
-use warren_federation::wire::{self, Announcement, Fmuc, Privileges};
-use warren_federation::{JoinRefusal, Loss, OccupantDiff};
+use warren_federation::peering::{DeferredResponse, JoinRequest};
+use warren_federation::{Announcement, Event, Fmuc, JoinRefusal, Loss, OccupantDiff, Privileges, wire};
 use warren_model::fault::injected;
 use warren_model::{Direction, Flavour, PeeringState, Seq};
 use warren_xmpp::{El, Stanza, ns};
@@ -21,6 +20,16 @@ impl Joins<'_> {
     /// Handles a downstream room's join, which starts a peering or resumes it after an outage. `joining_user` is the
     /// JID and nickname of the user on whose behalf the room joins, or `None` if the downstream room is empty.
     pub(in crate::federation) fn handle_peer_join(
+        &mut self,
+        peer: &BareJid,
+        joining_user: Option<(&Jid, &ResourceRef)>,
+        stanza: &Stanza,
+        fmuc: &Fmuc,
+    ) {
+        self.with_bulk_transfer(peer, |this| this.answer_join(peer, joining_user, stanza, fmuc));
+    }
+
+    fn answer_join(
         &mut self,
         peer: &BareJid,
         joining_user: Option<(&Jid, &ResourceRef)>,
@@ -318,4 +327,17 @@ fn peer_rejection_reason(topology: Topology<'_>, peer: &BareJid, fmuc: &Fmuc) ->
     }
     let is_for_replicas = topology.info.is_replica() && !fmuc.replica;
     is_for_replicas.then_some(JoinRefusal::ReplicasOnly)
+}
+
+impl Topology<'_> {
+    /// Whether an ordinary join is a request to federate, which is how a peer without Warren's extensions asks.
+    ///
+    /// An active Warren peer also sends presences that look like joins, but they only announce its occupants. Treating
+    /// one as a request would reset the peering. That peer's real requests contain `<peering/>`.
+    pub(in crate::federation) fn is_plain_join(self, peer: &BareJid, stanza: &Stanza, fmuc: &Fmuc) -> bool {
+        let in_use = self.state.peering(peer).is_some_and(|it| it.is_warren() && it.state() != PeeringState::Idle);
+        let expected =
+            !self.is_uplink_or_candidate(peer) || super::openfire::is_reverse_openfire_join(self, peer, stanza);
+        !fmuc.has_warren_extensions() && !self.state.is_up(peer) && expected && !in_use
+    }
 }

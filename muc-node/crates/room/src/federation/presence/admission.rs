@@ -2,9 +2,8 @@
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
-use warren_federation::peering::Event;
-use warren_federation::wire::{self, BanSignal, Privileges, peer_occupant_jid};
-use warren_federation::{JoinRefusal, Loss, PeeringEvent};
+use warren_federation::wire::{self, peer_occupant_jid};
+use warren_federation::{BanSignal, Event, JoinRefusal, Loss, PeeringEvent, Privileges};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Role};
 use warren_xmpp::{Condition, PresenceType, StanzaWriter, ns};

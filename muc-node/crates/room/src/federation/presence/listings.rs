@@ -8,8 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use jid::{BareJid, Jid, ResourceRef};
 use serde::{Deserialize, Serialize};
-use warren_federation::wire::{self, Privileges};
-use warren_federation::{Record, records};
+use warren_federation::{Privileges, Record, records, wire};
 use warren_model::people::{Lookup, People};
 use warren_model::{Affiliation, LogKind, RecordRow, Role, Row, Seq};
 

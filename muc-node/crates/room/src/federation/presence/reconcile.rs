@@ -8,8 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use warren_federation::sketch::fingerprint;
-use warren_federation::wire::Privileges;
-use warren_federation::{OccupantDiff, OccupantSketch, Sketch};
+use warren_federation::{OccupantDiff, OccupantSketch, Privileges, Sketch};
 use warren_xmpp::{El, ns};
 
 use super::{PresenceSender, admission};

@@ -3,9 +3,7 @@
 use jid::{BareJid, Jid, ResourceRef};
 use serde_bytes::ByteBuf;
 use smallvec::smallvec;
-use warren_federation::Loss;
-use warren_federation::peering::Event;
-use warren_federation::wire::{Fmuc, MucUser, Privileges};
+use warren_federation::{Event, Fmuc, Loss, MucUser, Privileges};
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::{Content, PresenceType, Stanza, ns};
 

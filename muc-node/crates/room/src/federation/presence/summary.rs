@@ -9,9 +9,7 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::Site;
-use warren_federation::peering::Event;
-use warren_federation::wire::{self, Announcement, SummaryOffer};
+use warren_federation::{Announcement, Event, Site, SummaryOffer, wire};
 use warren_model::conversation::is_conversation;
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::Content;
@@ -21,6 +19,16 @@ use crate::federation::{FederationState, Peering, Topology};
 use crate::payload::Message;
 
 const TOTAL_INTERVAL: Duration = Duration::from_mins(1);
+
+/// When to send the changed totals. All peerings share one timer.
+#[derive(Debug, Default)]
+pub(in crate::federation) struct TotalsTimer(Option<Duration>);
+
+impl TotalsTimer {
+    pub(in crate::federation) fn deadline(&self) -> Option<Duration> {
+        self.0
+    }
+}
 
 /// The summary of one peering since its last sync.
 #[derive(Clone, Debug, Default)]
@@ -200,19 +208,18 @@ impl PresenceSender<'_> {
         }
     }
 
-    /// Called when the number of people may have changed. All peerings share one timer.
+    /// Called when the number of people may have changed.
     pub(in crate::federation) fn schedule_totals(&mut self) {
         let state = &mut *self.room.federation;
         let any = |test: fn(&Summary) -> bool| state.peerings().any(|(_, peering)| test(&peering.parts.summary));
-        if state.totals_due.is_none() && any(|summary| summary.accepts_totals) && any(|summary| summary.total.is_some())
-        {
-            state.totals_due = Some(self.now.mono + TOTAL_INTERVAL);
+        if state.totals.0.is_none() && any(|summary| summary.accepts_totals) && any(|summary| summary.total.is_some()) {
+            state.totals.0 = Some(self.now.mono + TOTAL_INTERVAL);
         }
     }
 
     pub(in crate::federation) fn send_due_totals(&mut self) {
         let state = &mut *self.room.federation;
-        if state.totals_due.take_if(|due| *due <= self.now.mono).is_none() {
+        if state.totals.0.take_if(|due| *due <= self.now.mono).is_none() {
             return;
         }
         let is_up = |(_, peering): &(&BareJid, &Peering)| peering.state() == PeeringState::Up;

@@ -6,17 +6,14 @@ use jid::{BareJid, Jid, ResourcePart};
 use serde_bytes::ByteBuf;
 use warren_federation::archive::{Archived, MAX_ID_BYTES, Range, State, key_of};
 use warren_federation::ids::{may_be_issued_by, short_form};
-use warren_federation::wire::Privileges;
-use warren_federation::{Record, origin_time};
+use warren_federation::{Privileges, Record, origin_time};
 use warren_model::archive_order::Run;
 use warren_model::fault::injected;
 use warren_model::{LogKind, LogRow, RemoteModeration, Role, Row, Seq, UnixMs};
 use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Content, El, ns};
 
-use super::Recovery;
-use super::pull::Pull;
-use super::session::Session;
+use super::{Pull, Recovery, Session};
 use crate::feature::blocking::blocks;
 use crate::feature::{
     MAX_REASON_CHARS, Moderation, message, moderation_notice, retract, sanitize_message, subject_only,

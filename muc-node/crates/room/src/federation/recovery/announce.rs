@@ -104,7 +104,7 @@ impl Recovery<'_> {
         let recoveries = &mut self.room.peer_features.recoveries;
         if let Some(batch) = &recoveries.announcer.unannounced {
             let is_running =
-                batch.sources.iter().filter_map(|source| recoveries.pulls.get(source)).any(super::pull::Pull::is_busy);
+                batch.sources.iter().filter_map(|source| recoveries.pulls.get(source)).any(super::Pull::is_busy);
             let due = *recoveries.announcer.changed_at.get_or_insert(self.now.mono)
                 + if is_running { STALLED_TIME } else { QUIET_TIME };
             if due > self.now.mono {

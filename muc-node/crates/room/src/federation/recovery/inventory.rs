@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::sharing::{CopyKind, Shares, copy};
-use warren_federation::wire::Fmuc;
-use warren_federation::{Site, is_gone};
+use warren_federation::sharing::copy;
+use warren_federation::{CopyKind, Fmuc, Shares, Site, is_gone};
 use warren_model::conversation::is_conversation;
 use warren_model::recovery::RoomProgress;
 use warren_model::rows::Tombstone;

@@ -11,8 +11,7 @@ use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Query, Seq, UnixMs};
 
-use super::session::Session;
-use super::{Gate, Purpose, Recoveries, Recovery};
+use super::{Gate, Purpose, Recoveries, Recovery, Session};
 use crate::io::Effect;
 use crate::recovery_call::Call;
 

@@ -11,8 +11,7 @@ use warren_model::archive_order::Run;
 use warren_model::backoff::Backoff;
 use warren_model::{LogRow, Now, Seq, UnixMs};
 
-use super::pull::Pull;
-use super::{Purpose, Recovery};
+use super::{Pull, Purpose, Recovery};
 use crate::state::DecodedRow;
 
 /// After this many attempts, the recovery proceeds without a peering, and a refusal is final.

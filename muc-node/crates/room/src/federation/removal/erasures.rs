@@ -10,8 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::wire::{self, EraseSignal, SiteState, SiteStates};
-use warren_federation::{Record, Retry};
+use warren_federation::{EraseSignal, Record, Retry, SiteState, SiteStates, wire};
 use warren_model::{PeeringState, RecordRow, UnixMs};
 use warren_xmpp::{El, ns};
 

@@ -3,7 +3,7 @@
 //! longer reach that site.
 
 use jid::{BareJid, Jid};
-use warren_federation::wire::{self, BanSignal, Fmuc, MucUser};
+use warren_federation::{BanSignal, Fmuc, MucUser, wire};
 use warren_model::{Affiliation, PeeringState, RemoteKick, RemoteModeration};
 use warren_xmpp::broadcast::{Audience, Variants};
 use warren_xmpp::form::exceeds_chars;

@@ -10,8 +10,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
-use warren_federation::wire::{self, BanSignal};
-use warren_federation::{Record, Site};
+use warren_federation::{BanSignal, Record, Site, wire};
 use warren_model::{Affiliation, Now, RecordRow, RemoteKick, UnixMs};
 
 use super::RemovalSender;

@@ -10,12 +10,10 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::wire::Resumed;
-use warren_federation::{Gap, GapCause, GapDirection, Record};
+use warren_federation::{Gap, GapCause, GapDirection, Record, Resumed};
 use warren_model::{RecordRow, UnixMs};
 
-use super::lineage::Located;
-use super::{Repair, RepairSender};
+use super::{Located, Repair, RepairSender};
 use crate::federation::{FederationState, Topology};
 use crate::payload::Payload;
 use crate::state::DecodedRow;

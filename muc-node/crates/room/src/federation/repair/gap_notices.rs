@@ -11,8 +11,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::wire::{self, Fmuc};
-use warren_federation::{Gap, GapCause, GapDirection, Missed, PeeringEvent};
+use warren_federation::{Fmuc, Gap, GapCause, GapDirection, Missed, PeeringEvent, wire};
 use warren_model::{PeeringState, Seq, UnixMs};
 use warren_xmpp::{El, ns};
 

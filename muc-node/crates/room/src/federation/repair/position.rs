@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::wire::{Fmuc, Resumed};
+use warren_federation::{Fmuc, Resumed};
 use warren_model::{Now, PeeringState, Seq, UnixMs};
 
-use super::lineage::{Admission, Located};
+use super::{Admission, Located};
 use crate::federation::Topology;
 use crate::federation::sequence::Claims;
 use crate::room::Room;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::wire::{Fmuc, Resumed};
+use warren_federation::{Fmuc, Resumed};
 use warren_model::{LogKind, Seq};
 use warren_xmpp::El;
 

@@ -22,13 +22,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use jid::BareJid;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use warren_federation::Record;
-use warren_federation::wire::EarlyOffer;
+use warren_federation::{EarlyOffer, Record};
 use warren_model::{RecordRow, Row, Seq};
 
 use acknowledgements::Acknowledgements;
 use arrivals::Arrivals;
-use candidates::Candidates;
+use candidates::{Candidate, Candidates};
 use turns::Lookups;
 
 use super::SequenceSender;

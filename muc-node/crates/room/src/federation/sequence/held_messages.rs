@@ -9,8 +9,7 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
-use warren_federation::wire::{self, Fmuc, Outcome};
-use warren_federation::{Policy, ReadId, Record, origin_time};
+use warren_federation::{Fmuc, Outcome, Policy, ReadId, Record, origin_time, wire};
 use warren_model::{LogKind, LogRow, Query, QueryResult, RecordRow, Row, Seq, UnixMs};
 use warren_xmpp::{Content, Head, MessageType, Stanza};
 
@@ -224,10 +223,8 @@ impl Sequence<'_> {
     }
 
     fn read_held_messages(&mut self, peer: BareJid, after: Seq, end: Seq, found: Vec<HeldMessage>) {
-        let read = self
-            .room
-            .outbox
-            .query_store(Reader::HeldMessages, Query::Page { room: self.room.info.id(), after, max: SCAN_PAGE_ROWS });
+        let query = Query::Page { room: self.room.info.id(), after, max: SCAN_PAGE_ROWS };
+        let read = self.room.outbox.query_store(Reader::HeldMessages, query);
         self.room.federation.held.scan = Some(Scan { read, head: self.room.log.head(), end, peer, found });
     }
 

@@ -4,9 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::peering::{Event, SequenceCheck};
-use warren_federation::wire::{self, EarlySignal, Fmuc, Privileges};
-use warren_federation::{Loss, is_plausible_timestamp, origin_time};
+use warren_federation::peering::SequenceCheck;
+use warren_federation::{EarlySignal, Event, Fmuc, Loss, Privileges, is_plausible_timestamp, origin_time, wire};
 use warren_model::{LogKind, PeeringState, Role, UnixMs};
 use warren_xmpp::{Content, MessageType, Stanza, ns};
 
@@ -130,12 +129,8 @@ impl Sequence<'_> {
                 peering.roster.record_live_message(self.now.mono);
             }
             let id = wire::stanza_id(&stanza.content, peer).map(|(_, id)| id);
-            if !self
-                .room
-                .federation
-                .peering_mut(peer)
-                .is_some_and(|peering| peering.receive.accept_forwarded(id, fmuc.p.as_deref()))
-            {
+            let peering = self.room.federation.peering_mut(peer);
+            if !peering.is_some_and(|peering| peering.receive.accept_forwarded(id, fmuc.p.as_deref())) {
                 return self.room.joins().drive_peering(peer, Event::Lost(Loss::Gap));
             }
             if self.room.info.is_replica() {
@@ -210,11 +205,8 @@ impl Sequence<'_> {
             return;
         }
         if let Some(local) = self.room.log.subject() {
-            let is_first_join = self
-                .room
-                .federation
-                .peering(peer)
-                .is_some_and(|peering| peering.overrides_local_subject(local.row.seq));
+            let peering = self.room.federation.peering(peer);
+            let is_first_join = peering.is_some_and(|peering| peering.overrides_local_subject(local.row.seq));
             let sent_at = origin_time(self.now, fmuc.t, wire::delay_stamp(&stanza.content));
             let Payload::Message(message) = &local.payload else { return };
             let by = |origin: Option<&BareJid>| origin.unwrap_or(self.room.info.jid()).to_string();

@@ -7,8 +7,7 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
 use warren_federation::ids::may_be_issued_by;
-use warren_federation::wire::{self, Fmuc};
-use warren_federation::{is_plausible_timestamp, origin_time};
+use warren_federation::{Fmuc, is_plausible_timestamp, origin_time, wire};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::{FmucKeyRow, LogKind, Row, UnixMs};
@@ -308,7 +307,7 @@ impl Sequence<'_> {
         if received.fmuc.early.is_some() {
             self.record_early_arrival(received.peer, row);
         } else {
-            self.room.federation.seen.insert(&row);
+            self.room.federation.seen.0.insert(&row);
             self.room.outbox.persist(Row::FmucKey(row));
         }
     }

@@ -7,7 +7,7 @@
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
-use warren_federation::peering::Event;
+use warren_federation::Event;
 use warren_federation::wire::{self, peer_occupant_jid};
 use warren_model::{LogKind, Seq, UnixMs};
 use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, ns};
@@ -29,7 +29,7 @@ impl Sequence<'_> {
         self.room.federation.record_own_message_id(logged, &self.room.info);
         self.room.peer_features.status.on_logged(logged);
         if self.room.federation.has_peers() {
-            self.room.federation.outages.outgoing.record(logged);
+            self.room.federation.outages.record_outgoing(logged);
         }
         self.room.sender().joins().cancel_pauses_for(logged);
         self.room.sharing().note_local_message(logged);

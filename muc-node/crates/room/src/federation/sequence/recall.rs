@@ -1,7 +1,7 @@
 //! Takes a retracted message out of the queue of a link, so that it never appears on the other site.
 
 use bytes::Bytes;
-use warren_federation::wire::{self, EarlySignal, Fmuc};
+use warren_federation::{EarlySignal, Fmuc, wire};
 use warren_model::LogKind;
 use warren_xmpp::broadcast::Output;
 use warren_xmpp::{MessageType, Stanza, StanzaWriter, ns};

@@ -9,21 +9,17 @@
 
 mod persistence;
 mod reflection;
-mod repeats;
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::peering::Event;
-use warren_federation::wire::{self, Fmuc};
-use warren_federation::{Loss, ReadId, Site};
+use warren_federation::{Event, Fmuc, Loss, ReadId, Site, wire};
 use warren_model::files::FileId;
 use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq, UnixMs};
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
-use super::attachments::{self, FileSource};
-use super::{Sequence, SequenceSender};
+use super::{FileSource, Sequence, SequenceSender, attachments};
 use crate::feature::{self, message};
 use crate::federation::{Peering, Topology};
 use crate::ids::MessageDigest;
@@ -294,12 +290,8 @@ impl SequenceSender<'_> {
     /// Sends the unsent pending messages to the primary. With `resend`, sends all pending messages. Does nothing while
     /// the primary is disconnected, or while this room is still resending the log entries that the primary missed.
     fn flush_to_primary(&mut self, resend: bool) {
-        let primary = self
-            .room
-            .federation
-            .peers()
-            .find(|peer| self.topology().is_primary(peer) && self.room.federation.is_up(peer))
-            .cloned();
+        let state = &self.room.federation;
+        let primary = state.peers().find(|peer| self.topology().is_primary(peer) && state.is_up(peer)).cloned();
         if let Some(primary) = primary.filter(|peer| !self.room.delivery.is_syncing(peer)) {
             self.send_pending_messages(&primary, resend);
         }

@@ -4,8 +4,7 @@
 use std::sync::Arc;
 
 use jid::BareJid;
-use warren_federation::peering::Event;
-use warren_federation::{Gap, Loss, wire};
+use warren_federation::{Event, Gap, Loss, wire};
 use warren_model::backlog::DeletedBacklog;
 use warren_model::fault::injected;
 use warren_model::{Direction, LogKind, LogRow, Seq};

@@ -7,17 +7,40 @@ use data_encoding::BASE64;
 use jid::BareJid;
 use warren_federation::seen::{MAX_HASHED_ORIGINS, short_hash};
 use warren_federation::{Hashes, SeenMessages};
-use warren_model::{LogRow, Seq};
+use warren_model::{FmucKeyRow, LogRow, Seq};
 use warren_xmpp::{El, ns};
 
 use crate::federation::presence::Listings;
 use crate::federation::{FederationState, repair};
-use crate::state::{RoomInfo, RoomLog};
+use crate::payload::Payload;
+use crate::state::{DecodedRow, RoomInfo, RoomLog};
 
 /// The maximum total size of the `<seen/>` elements in one stanza. Each element reports the newest message id from one
 /// originating room, and a peer can invent any number of such rooms. Without a limit, the stanza could exceed the
 /// recipient's size limit.
 const MAX_SEEN_BYTES: usize = 16 << 10;
+
+/// The ids of recently logged messages, for deduplication. Other parts can only read them.
+#[derive(Debug, Default)]
+pub(in crate::federation) struct RecentIds(pub(super) SeenMessages);
+
+impl RecentIds {
+    pub(in crate::federation) fn restore(rows: &[FmucKeyRow]) -> Self {
+        let mut seen = SeenMessages::default();
+        for row in rows {
+            seen.insert(row);
+        }
+        Self(seen)
+    }
+}
+
+impl std::ops::Deref for RecentIds {
+    type Target = SeenMessages;
+
+    fn deref(&self) -> &SeenMessages {
+        &self.0
+    }
+}
 
 /// Adds one `<seen/>` element to `fmuc` for each wanted originating room, with the id of its newest message.
 /// Rooms beyond the size limit are left out. The peer then resends their messages, which are dropped as duplicates.
@@ -172,5 +195,21 @@ impl<'a> Claims<'a> {
         let is_missing =
             |row: &LogRow| row.ingress.is_none() && !row.nick.is_empty() && own < row.seq && row.seq <= base;
         if self.log.history().iter().any(|logged| is_missing(&logged.row)) { own } else { own.max(base) }
+    }
+}
+
+impl FederationState {
+    /// Adds the id of a message that originated in this room to the recent ids. Peers may name that id when they report
+    /// which messages they have.
+    pub(super) fn record_own_message_id(&mut self, logged: &DecodedRow, info: &RoomInfo) {
+        if let Payload::Message(message) = &logged.payload
+            && message.origin.is_none()
+        {
+            if !self.has_peers() {
+                return self.seen.0.omit(logged.row.seq);
+            }
+            let (id, row) = (info.id_of(&logged.row), &logged.row);
+            self.seen.0.insert(&FmucKeyRow { origin: info.jid().clone(), id, digest: 0, seq: row.seq, at: row.at });
+        }
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::wire::{self, Outcome, Unheard};
+use warren_federation::{Outcome, Unheard, wire};
 
 use super::SequenceSender;
 use crate::notice::{self, Fact, NoticeKind, Wording};

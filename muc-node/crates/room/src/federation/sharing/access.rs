@@ -7,15 +7,13 @@ use std::collections::BTreeMap;
 
 use jid::BareJid;
 use sha2::{Digest, Sha256};
-use warren_federation::peering::Event;
 use warren_federation::sharing::{Delegation, element, id_of};
-use warren_federation::{Loss, Version};
+use warren_federation::{Event, Loss, Version};
 use warren_model::fault::injected;
 use warren_model::{Affiliation, AffiliationRow, PeeringState};
 use warren_xmpp::El;
 
-use super::Sharing;
-use super::offers::Offers;
+use super::{Offers, Sharing};
 use crate::federation::PeerFeature;
 
 /// The hash of an entry's address. Records thus keep no address of an erased user.

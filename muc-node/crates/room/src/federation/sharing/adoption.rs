@@ -6,17 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::sharing::{CopyKind, Entry, Notes, Snapshot, copy, serialised_settings};
-use warren_federation::{Record, Version};
+use warren_federation::sharing::{Entry, Notes, Snapshot, copy, serialised_settings};
+use warren_federation::{CopyKind, Record, Version};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::recovery::Recovery;
 use warren_model::{Affiliation, PeerConfig, RoomConfig};
 
-use super::Sharing;
-use super::access::{EVERYBODY, Key, key_of};
+use super::access::{EVERYBODY, key_of};
 use super::invitations::next_site;
 use super::state_recovery::{CopyReport, Mismatch};
+use super::{Key, Sharing};
 use crate::feature::config;
 
 /// The maximum number of changes whose time a room remembers.

@@ -1,12 +1,22 @@
 //! Derives a hub's [`Delegation`] to its standby, and enforces it there.
+//!
+//! Lets a standby pass on the removals and bans that a ship has missed, ahead of any later message.
+//!
+//! A *restriction* has the form of an offer, but the ship applies only the part that narrows access.
+
+use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::sharing::{CopyKind, Delegation, SiteTerms, copy};
-use warren_model::Affiliation;
+use warren_federation::sharing::terms::{self, Assembly};
+use warren_federation::sharing::{Delegation, Part, SiteTerms, copy, element, id_of, presence};
+use warren_federation::{CopyKind, Version, wire};
+use warren_model::{Affiliation, RoomConfig};
+use warren_xmpp::El;
+use warren_xmpp::broadcast::PeerClass;
 
-use super::Sharing;
-use super::offers::{Offer, Offers};
-use crate::feature::leave;
+use super::{Offer, Offers, Sharing};
+use crate::feature::affiliation::{self, MAX_AFFILIATION_BYTES};
+use crate::feature::{config, leave};
 use crate::federation::PeerFeature;
 use crate::payload::{Cause, Leave};
 
@@ -72,6 +82,101 @@ impl Sharing<'_> {
             room.occupants.local().filter(|it| room.affiliation(&it.sessions[0].jid.to_bare()) == Affiliation::Outcast);
         for nick in excluded.map(|occupant| occupant.nick.clone()).collect::<Vec<_>>() {
             leave::remove_occupant(self.room, &nick, &Leave { cause: Cause::Affiliation, ..Leave::default() });
+        }
+    }
+}
+
+/// What the standby knows about one ship's copy.
+#[derive(Debug, Default)]
+pub(super) struct Restricted {
+    /// The version that the copy has stated last.
+    stored: Version,
+    sent: Version,
+    /// The monotonic time from which a further message repeats the restriction.
+    repeat_at: Duration,
+}
+
+impl PeerFeature<'_, Offers> {
+    pub(super) fn handle_enforced_version(&mut self, ship: &BareJid, stored: Version) {
+        if self.room.info.policy().site_terms(ship.domain().as_str()).is_some()
+            && ship.node() == self.room.info.jid().node()
+        {
+            self.state.restricted.insert(ship.domain().as_str().into(), Restricted { stored, ..Restricted::default() });
+        }
+    }
+
+    /// The element that the standby's message for `ship` needs, if any. Sends the restriction first.
+    pub(super) fn require_restriction(&mut self, ship: &BareJid) -> Option<El> {
+        let required = self.room.info.policy().site_terms(ship.domain().as_str())?.requires;
+        let retry = self.policy().peer_timers(ship).retry;
+        let known = self.state.restricted.entry(ship.domain().as_str().into()).or_default();
+        if known.stored >= required {
+            return None;
+        }
+        if known.sent != required || known.repeat_at <= self.now.mono {
+            known.sent = required;
+            known.repeat_at = self.now.mono + retry;
+            self.send_restriction(ship, required);
+        }
+        Some(element("requires").attr("offer", id_of(required)))
+    }
+
+    fn send_restriction(&mut self, ship: &BareJid, version: Version) {
+        let info = self.room.info;
+        let policy = self.policy();
+        let entries = self.room.affiliations.iter().filter(|row| match row.value {
+            Affiliation::Outcast => row.managed,
+            Affiliation::None => false,
+            _ => row.managed && policy.may_vouch_in(ship, row.jid.domain().as_str()),
+        });
+        let settings = El::new("settings").attr_opt("members-only", info.config().members_only.then_some("true"));
+        let items = std::iter::once(settings).chain(entries.map(|row| terms::entry_element(&row.jid, row.value)));
+        for part in terms::split(|| element("restrict"), items) {
+            let stanza = presence(info.jid(), ship, Some(&id_of(version)), wire::control_element().child(part));
+            self.outbox.send_to_peer_as(ship, PeerClass::Control, stanza);
+        }
+    }
+}
+
+impl Sharing<'_> {
+    pub(super) fn handle_restriction(&mut self, peer: &BareJid, version: Version, part: &Part) {
+        if self.room.info.standby() != Some(peer) {
+            return;
+        }
+        let incoming = &mut self.room.federation.sharing.incoming_restriction;
+        // Without a valid restriction, the copy accepts no message that requires it.
+        let Ok(Some(terms)) = Assembly::extend(incoming.take(), &id_of(version), part) else { return };
+        if !part.is_last {
+            *incoming = Some(terms);
+            return;
+        }
+        if version > self.room.info.shares().enforced_version() {
+            self.store_shares(|shares| shares.restricted_at = version);
+            self.narrow_access(&terms);
+        }
+        let stored = self.room.info.shares().enforced_element();
+        self.room.offers().send_signal(peer, None, stored);
+    }
+
+    /// Called after a sync with the source, which has by then sent its current offer.
+    pub(in crate::federation) fn forget_restriction(&mut self) {
+        self.store_shares(|shares| shares.restricted_at = Version::NONE);
+    }
+
+    /// Applies the removals and the bans in `terms`, and nothing that would widen access.
+    pub(super) fn narrow_access(&mut self, terms: &Assembly) {
+        for (user, _) in terms.entries.iter().filter(|(_, value)| **value == Affiliation::Outcast) {
+            let affiliations = &self.room.affiliations;
+            // Restrictions lift no ban, so their sum needs a bound. A complete offer fits beside the previous one.
+            let fits = affiliations.bytes(true) < 2 * MAX_AFFILIATION_BYTES;
+            if affiliations.get(user).map_or(fits, |row| row.value != Affiliation::Outcast) {
+                affiliation::set(self.room, user, Affiliation::Outcast, None, None, true);
+            }
+        }
+        self.remove_offered_entries(|user, value| value != Affiliation::Outcast && !terms.entries.contains_key(user));
+        if terms.is_members_only() && !self.room.info.config().members_only {
+            let closed = RoomConfig { members_only: true, ..self.room.info.config().clone() };
+            config::change(self.room, closed);
         }
     }
 }

@@ -5,15 +5,15 @@ use std::collections::BTreeSet;
 use data_encoding::HEXLOWER;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
-use warren_federation::Record;
-use warren_federation::sharing::{CopyKind, Delegation, Entry, Withdrawal, copy, element, terms};
+use warren_federation::sharing::{Delegation, Entry, Withdrawal, copy, element, terms};
+use warren_federation::{CopyKind, Record};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, AffiliationRow, PeerConfig, RoomConfig};
 use warren_xmpp::El;
 
-use super::access::{Access, key_of};
+use super::access::key_of;
 use super::invitations::next_site;
-use super::offers::{Offer, Offers};
+use super::{Access, Offer, Offers};
 use crate::federation::{PeerFeature, Topology};
 
 /// What a site should have.

@@ -6,15 +6,12 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::peering::Event;
 use warren_federation::sharing::copy::{kind_at, on_demand_upstream};
 use warren_federation::sharing::terms::Assembly;
 use warren_federation::sharing::{
-    self, CopyKind, Detachment, Header, LocalAccess, Objection, Signal, Source, Withdrawal, element, id_of, presence,
-    version_of,
+    self, Detachment, Header, LocalAccess, Objection, Signal, Source, Withdrawal, element, id_of, presence, version_of,
 };
-use warren_federation::wire::{self, Control, Fmuc};
-use warren_federation::{Site, Version};
+use warren_federation::{Control, CopyKind, Event, Fmuc, Site, Version, wire};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::rows::Tombstone;

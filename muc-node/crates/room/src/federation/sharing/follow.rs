@@ -4,13 +4,10 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::peering::Event;
 use warren_federation::sharing::copy::{authorize, initial_config, is_offer, on_demand_upstream};
 use warren_federation::sharing::terms::Assembly;
-use warren_federation::sharing::{
-    self, CopyKind, Detachment, Notes, Objection, Part, Source, element, id_of, version_of,
-};
-use warren_federation::{JoinRefusal, PeeringEvent, wire};
+use warren_federation::sharing::{self, Detachment, Notes, Objection, Part, Source, element, id_of, version_of};
+use warren_federation::{CopyKind, Event, JoinRefusal, PeeringEvent, wire};
 use warren_model::{Affiliation, AffiliationRow, PeeringState};
 use warren_xmpp::{Condition, El, ErrorType, Stanza, ns};
 

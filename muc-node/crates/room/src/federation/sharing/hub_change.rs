@@ -2,8 +2,8 @@
 //! `muc-node restore` has written.
 
 use jid::BareJid;
-use warren_federation::is_gone;
-use warren_federation::sharing::{CopyKind, Detachment, Header, Source, copy};
+use warren_federation::sharing::{Detachment, Header, Source, copy};
+use warren_federation::{CopyKind, is_gone};
 use warren_model::{PeerConfig, RoomConfig};
 
 use super::Sharing;

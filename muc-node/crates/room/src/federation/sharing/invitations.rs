@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
-use warren_federation::Site;
 use warren_federation::sharing::terms::{Invitation, MAX_INVITATIONS};
-use warren_federation::sharing::{CopyKind, MAX_REASON_CHARS, copy, element, truncate};
+use warren_federation::sharing::{MAX_REASON_CHARS, copy, element, truncate};
+use warren_federation::{CopyKind, Site};
 use warren_model::peer::route_to;
 use warren_model::people::Lookup;
 use warren_model::{Affiliation, PeerConfig, Vouch};

@@ -3,11 +3,9 @@
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
-use warren_federation::Site;
 use warren_federation::sharing::terms::{self, Assembly};
-use warren_federation::sharing::{
-    CopyKind, Entry, Header, MAX_REASON_CHARS, Part, copy, created_element, element, truncate,
-};
+use warren_federation::sharing::{Entry, Header, MAX_REASON_CHARS, Part, copy, created_element, element, truncate};
+use warren_federation::{CopyKind, Site};
 use warren_model::fault::injected;
 use warren_model::{Affiliation, RoomCreation};
 use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, StanzaError, ns};

@@ -2,8 +2,8 @@
 //! have not reached the source yet.
 
 use jid::BareJid;
-use warren_federation::Version;
-use warren_federation::sharing::{MAX_REASON_CHARS, Shares, truncate};
+use warren_federation::sharing::{MAX_REASON_CHARS, truncate};
+use warren_federation::{Shares, Version};
 use warren_model::Affiliation;
 use warren_model::fault::injected;
 use warren_xmpp::{Condition, El, ErrorType, IqType, Stanza, StanzaError, StanzaWriter, ns};

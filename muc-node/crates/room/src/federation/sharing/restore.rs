@@ -12,10 +12,9 @@ use warren_federation::Version;
 use warren_federation::sharing::Objection;
 use warren_model::Affiliation;
 
-use super::Sharing;
-use super::access::{EVERYBODY, Key, key_of};
+use super::access::{EVERYBODY, key_of};
 use super::invitations::next_site;
-use super::offers::Offers;
+use super::{Key, Offers, Sharing};
 use crate::feature::affiliation::{self, MAX_AFFILIATION_BYTES};
 use crate::federation::PeerFeature;
 use crate::io::Effect;

@@ -8,18 +8,17 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_federation::sharing::terms::Assembly;
 use warren_federation::sharing::{
-    self, CopyKind, Entry, Header, Part, Snapshot, copy, created_element, element, id_of, version_of,
+    self, Entry, Header, Part, Snapshot, copy, created_element, element, id_of, version_of,
 };
-use warren_federation::{Record, Retry, Version};
+use warren_federation::{CopyKind, Record, Retry, Version};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Affiliation, RecordRow};
 use warren_xmpp::El;
 
-use super::Sharing;
-use super::access::{Key, key_of};
+use super::access::key_of;
 use super::adoption::Journal;
 use super::move_to_hub::MovedFrom;
-use super::offers::Offers;
+use super::{Key, Offers, Sharing};
 use crate::federation::PeerFeature;
 use crate::federation::recovery::Gate;
 

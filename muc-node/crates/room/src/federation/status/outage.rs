@@ -66,7 +66,7 @@ pub(in crate::federation) struct Outages {
     /// Keyed by the peer. An entry lasts until the peering is lost.
     sessions: BTreeMap<BareJid, Session>,
     digest: Digest,
-    pub(in crate::federation) outgoing: Outgoing,
+    outgoing: Outgoing,
     /// The earliest time of the next review.
     paused_until: Duration,
     /// The latest time of the next review.
@@ -82,6 +82,11 @@ struct Session {
 }
 
 impl Outages {
+    /// Remembers when a local user wrote the message in a new log entry.
+    pub(in crate::federation) fn record_outgoing(&mut self, logged: &DecodedRow) {
+        self.outgoing.record(logged);
+    }
+
     pub(in crate::federation) fn restore(rows: &[RecordRow], now: Now) -> Self {
         let trackers = Episode::restore(rows).map(|(room, episode)| (room, Tracker::new(episode, now))).collect();
         Self { trackers, digest: Digest::restore(rows), ..Self::default() }
@@ -364,7 +369,7 @@ impl Health<'_> {
             reports.is_reliable = self.room.peer_features.announcements.is_reliable(peer);
             let report = reports.update(&rooms, pace, self.now.mono);
             due.extend(
-                report.map(|rooms| (peer.clone(), warren_federation::wire::Announcement::Unreachable(rooms.to_vec()))),
+                report.map(|rooms| (peer.clone(), warren_federation::Announcement::Unreachable(rooms.to_vec()))),
             );
         }
         for (peer, report) in due {

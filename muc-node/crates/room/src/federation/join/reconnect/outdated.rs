@@ -5,7 +5,7 @@
 
 use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::wire::Fmuc;
+use warren_federation::Fmuc;
 use warren_model::PeeringState;
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::Output;

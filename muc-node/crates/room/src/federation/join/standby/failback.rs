@@ -7,10 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::Loss;
 use warren_federation::outage::MAX_REPORTED_ROOMS;
-use warren_federation::peering::Event;
-use warren_federation::wire::{self, Announcement};
+use warren_federation::{Announcement, Event, Loss, wire};
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::{El, ns};
 

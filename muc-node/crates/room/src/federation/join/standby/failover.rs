@@ -7,8 +7,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::peering::Event;
-use warren_federation::{Loss, Record, Retry, wire};
+use warren_federation::{Event, Loss, Record, Retry, wire};
 use warren_model::fault::injected;
 use warren_model::{Direction, Flavour, PeeringState, RecordRow, RoomInstance};
 use warren_xmpp::{El, PresenceType, StanzaWriter, ns};

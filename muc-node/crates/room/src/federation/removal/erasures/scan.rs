@@ -1,11 +1,10 @@
 //! Erases a peer's user from the room log, one page at a time. A reloaded room starts again, which is harmless.
 
 use jid::BareJid;
-use warren_federation::ReadId;
-use warren_federation::wire::SiteState;
+use warren_federation::{ReadId, SiteState};
 use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
 
-use super::task::Task;
+use super::Task;
 use crate::erasure::Erasure;
 use crate::feature::erase::{self, PAGE_ROWS, Pass};
 use crate::federation::Topology;

@@ -6,8 +6,7 @@ use data_encoding::HEXLOWER;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use warren_federation::Record;
-use warren_federation::wire::{SiteState, SiteStates};
+use warren_federation::{Record, SiteState, SiteStates};
 use warren_model::conversation::is_conversation;
 use warren_model::{Direction, Flavour, PeeringRow, RecordRow, RoomRows, Row, UnixMs};
 

@@ -6,20 +6,19 @@
 use std::collections::BTreeSet;
 
 use jid::BareJid;
-use warren_federation::wire::{self, Fmuc};
-use warren_federation::{Gap, GapCause, Missed};
+use warren_federation::{Fmuc, Gap, GapCause, Missed, wire};
 use warren_model::Direction;
 use warren_xmpp::{Content, ns};
 
 use crate::federation::repair::{Repair, RepairSender};
 use crate::notice::{self, NoticeKind};
 use crate::payload::{Message, Payload};
-use crate::render::contains;
 use crate::state::DecodedRow;
 
 /// Whether a log entry is a notice with a report for other rooms.
 pub(in crate::federation) fn has_report(logged: &DecodedRow) -> bool {
-    matches!(&logged.payload, Payload::Message(it) if logged.row.nick.is_empty() && contains(&it.content, b"<missed "))
+    let Payload::Message(message) = &logged.payload else { return false };
+    logged.row.nick.is_empty() && Content::parse(&message.content).is_ok_and(|it| it.has("missed", ns::WARREN_FMUC))
 }
 
 impl Repair<'_> {

@@ -12,8 +12,8 @@ use warren_model::fault::injected;
 use warren_model::{RecordRow, Seq, UnixMs};
 use warren_xmpp::{Content, ns};
 
-use super::PositionRecord;
-use super::candidates::{Candidate, family_of};
+use super::candidates::family_of;
+use super::{Candidate, PositionRecord};
 use crate::feature::acknowledgement::{MAX_ACKNOWLEDGEMENT_BYTES, reaction_target};
 use crate::feature::urgent;
 use crate::federation::FederationState;

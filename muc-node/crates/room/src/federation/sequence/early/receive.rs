@@ -1,10 +1,8 @@
 //! Accepts early copies, and recognises their turns in the sequence.
 
 use jid::{BareJid, Jid};
-use warren_federation::Loss;
 use warren_federation::ids::may_be_issued_by;
-use warren_federation::peering::Event;
-use warren_federation::wire::{self, EarlyReceipt, EarlySignal, Fmuc};
+use warren_federation::{EarlyReceipt, EarlySignal, Event, Fmuc, Loss, wire};
 use warren_model::backlog::BacklogLimits;
 use warren_model::{Direction, FmucKeyRow, LogKind, PeeringState, Row, Seq};
 use warren_xmpp::broadcast::PeerClass;
@@ -138,7 +136,7 @@ impl Sequence<'_> {
         let turn = Payload::Turn(Turn { seq, origin: origin.clone(), id: id.clone() });
         let logged = self.room.append(Entry { ingress: Some(peer), ..Entry::new(LogKind::Waiting, turn) });
         let key = FmucKeyRow { origin, id, digest, seq: position, at: logged.row.at };
-        self.room.federation.seen.insert(&key);
+        self.room.federation.seen.0.insert(&key);
         self.room.outbox.persist(Row::FmucKey(key));
         self.federate_row(&logged);
     }

@@ -5,15 +5,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::wire::{self, EarlyOffer, EarlySignal};
-use warren_federation::{ReadId, Record};
+use warren_federation::{EarlyOffer, EarlySignal, ReadId, Record, wire};
 use warren_model::{PeeringState, Query, QueryResult, RoomInstance, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, ns};
 
-use super::Overtaking;
 use super::arrivals::MAX_ARRIVALS;
-use super::candidates::{Candidate, Priority};
+use super::candidates::Priority;
+use super::{Candidate, Overtaking};
 use crate::federation::sequence::SequenceSender;
 use crate::federation::{Peering, render};
 use crate::payload::Payload;

@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jid::{BareJid, Jid};
-use warren_federation::wire::{self, EarlySignal};
-use warren_federation::{Gap, ReadId};
+use warren_federation::{EarlySignal, Gap, ReadId, wire};
 use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
 use warren_xmpp::{El, MessageType, StanzaWriter, ns};
 

@@ -1,5 +1,8 @@
 //! Stores the messages that a replica has sent to its primary room and not yet received back. They are kept as hidden
 //! entries in the room log, so that they survive a restart.
+//!
+//! Recognises a local user's repeat of a message that is not in the log yet, because it waits for the primary room.
+//! [`crate::feature::repeats`] handles the repeats of logged messages.
 
 use jid::Jid;
 use serde::{Deserialize, Serialize};
@@ -10,9 +13,12 @@ use warren_xmpp::{Content, Head, MessageType, Stanza};
 
 use super::{MAX_TIMED_OUT_MESSAGES, PendingMessage, ReplicaQueue, replica_timeouts};
 use crate::feature::{repeats, subject_only};
+use crate::federation::FederationState;
 use crate::federation::sequence::{Sequence, SequenceSender};
+use crate::ids::MessageDigest;
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
+use crate::room::Room;
 use crate::state::{Entry, Outbox};
 
 const PAGE_ROWS: usize = 256;
@@ -66,7 +72,7 @@ impl Sequence<'_> {
             .map(|after| self.room.outbox.query_store(Reader::Replica, Query::Page { room, after, max: PAGE_ROWS }));
         self.room.federation.replica.recovery_read = next;
         if next.is_none() {
-            super::repeats::drop_queued(self.room);
+            drop_queued(self.room);
             self.store_pending_again();
             if !self.room.info.is_replica() {
                 self.publish_pending_locally();
@@ -201,4 +207,58 @@ pub(super) fn update_pending_row(outbox: &mut Outbox, pending: &mut PendingMessa
 fn to_payload(pending: &PendingMessage) -> Message {
     let (head, content) = (&pending.stanza.head, ByteBuf::from(pending.stanza.content.bytes().to_vec()));
     Message { id: head.id.clone(), lang: head.lang.clone(), content, ..Message::default() }
+}
+
+impl FederationState {
+    /// Whether a message with this digest is pending.
+    pub(crate) fn awaits_primary(&self, digest: MessageDigest) -> bool {
+        self.replica.pending.iter().any(|message| message.digest == Some(digest))
+    }
+}
+
+impl ReplicaQueue {
+    /// If `repeat` equals a pending message, makes its session the sender of that message and returns true. That
+    /// session then receives the error if the primary refuses the message.
+    pub(super) fn merge_repeat(&mut self, repeat: &PendingMessage, outbox: &mut Outbox) -> bool {
+        let Some(original) = self.pending.iter_mut().find(|original| repeat.repeats(original)) else { return false };
+        if original.user != repeat.user {
+            original.user = repeat.user.clone();
+            original.stanza.head.from = Some(repeat.user.clone());
+            update_pending_row(outbox, original);
+        }
+        true
+    }
+
+    /// If `repeat` equals a message that timed out, replaces that message and takes over its ids. The primary may have
+    /// received the original, and then drops the repeat as a duplicate.
+    pub(super) fn retry_timed_out(&mut self, repeat: &mut PendingMessage, outbox: &mut Outbox) {
+        let Some(original) = self.take_timed_out(|original| repeat.repeats(original)) else { return };
+        clear_pending_row(outbox, original.row);
+        repeat.id = original.id;
+        repeat.stanza.head.id = original.stanza.head.id;
+        update_pending_row(outbox, repeat);
+    }
+}
+
+impl PendingMessage {
+    fn repeats(&self, other: &Self) -> bool {
+        self.digest.is_some() && self.digest == other.digest
+    }
+}
+
+/// Removes the repeats that were queued while a newly loaded room was still reading their originals from the store.
+/// None of them has been sent to the primary.
+pub(super) fn drop_queued(room: &mut Room) {
+    for mut message in std::mem::take(&mut room.federation.replica.pending) {
+        let stanza = (&message.stanza.head, &message.stanza.content);
+        let is_logged = message
+            .digest
+            .is_some_and(|digest| repeats::answer_if_logged(room, digest, stanza, &message.user, message.kind));
+        if is_logged || room.federation.replica.merge_repeat(&message, &mut room.outbox) {
+            clear_pending_row(&mut room.outbox, message.row);
+        } else {
+            room.federation.replica.retry_timed_out(&mut message, &mut room.outbox);
+            room.federation.replica.pending.push_back(message);
+        }
+    }
 }

@@ -1,8 +1,7 @@
 //! Matches the messages that the primary room sends back (reflections) with those that this replica is holding back.
 
 use jid::{BareJid, Jid, ResourceRef};
-use warren_federation::is_plausible_timestamp;
-use warren_federation::wire::{self, Fmuc};
+use warren_federation::{Fmuc, is_plausible_timestamp, wire};
 use warren_model::{Direction, Seq};
 use warren_xmpp::{ChildRef, Condition, ErrorType, Kind, Stanza, StanzaError, ns};
 

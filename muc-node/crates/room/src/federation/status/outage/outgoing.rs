@@ -13,7 +13,7 @@ const MAX_MESSAGES: usize = 4096;
 
 /// The position and the time of each message, oldest first.
 #[derive(Debug, Default)]
-pub(in crate::federation) struct Outgoing(VecDeque<(Seq, UnixMs)>);
+pub(super) struct Outgoing(VecDeque<(Seq, UnixMs)>);
 
 impl Outgoing {
     /// Adds a log entry, if it is a local user's message with a body.

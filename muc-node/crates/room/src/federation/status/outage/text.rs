@@ -7,7 +7,8 @@ use jid::BareJid;
 use warren_federation::outage::{Announcement, Fault, LateMessages, Opening};
 use warren_model::{OutagePolicy, UnixMs};
 
-use super::digest::{Change, News};
+use super::Change;
+use super::digest::News;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// The facts about a remote room on which the wording depends.
