@@ -5,9 +5,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use serde_json::{Value, json};
 use tokio::time::sleep;
-use warren_control::Applied;
 use warren_control::grpc::tls::ServerSide;
 use warren_control::grpc::{Handler, Page, serve};
+use warren_control::{Applied, ObjectReport};
 use warren_model::{Body, Generation, ObjectKind, PeerConfig, Shard, Vouch};
 
 use super::endpoint::choose;
