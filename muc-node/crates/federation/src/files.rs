@@ -1,4 +1,9 @@
-//! The transfer of one file between two rooms, and the choice of its supplier (docs/protocol-files.md).
+//! The transfer of files between two rooms (docs/protocol-files.md).
+//!
+//! - `suppliers`: which peer is asked for a file, and when the room gives up
+//! - `download`: the state and the verification of one file
+//! - `window`, `pace`: the outstanding requests to one peer, loss detection, and the size of requests
+//! - `signal`: the elements between sites
 
 mod download;
 mod pace;

@@ -133,6 +133,7 @@ impl Gap {
     }
 
     /// Removes the figures of a peer's report that are implausible.
+    #[must_use]
     pub fn plausible(self, now: Now) -> Self {
         Self {
             messages: if self.messages <= MAX_REPORTED_MESSAGES { self.messages } else { 0 },

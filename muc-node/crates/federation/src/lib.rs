@@ -1,4 +1,17 @@
-//! The parts of federation that need no room.
+//! The parts of federation (XEP-0289) that need no room. They have no I/O, clock or randomness, and cannot name a
+//! room's log or its occupants. The crate `warren-room` builds on them, and its module `federation` defines the terms.
+//!
+//! | Question | Answer |
+//! | --- | --- |
+//! | What does a peer's stanza say? | [`wire`] |
+//! | When does a room join, sync again or give up? | [`peering`] |
+//! | Which rooms may join, and for whom may a peer speak? | [`Policy`] |
+//! | Has this message arrived before? | [`seen`], [`ids`] |
+//! | How do two occupant lists, or two archives, differ? | [`sketch`], [`archive`] |
+//! | Which peer is asked for a file, and for which block? | [`files`] |
+//! | What does an offer contain? | [`sharing`] |
+//! | Where is a message stored, and when is an outage announced? | [`status`], [`outage`] |
+//! | How is state stored, and kept current on a peer? | [`records`], [`versioned`] |
 
 pub mod archive;
 mod clock;

@@ -73,7 +73,7 @@ pub struct Fmuc {
     pub always: bool,
     /// The sender requests the whole archive, including the messages of its own users.
     pub wants_full_archive: bool,
-    /// With `<resumed/>`, the first value of [`super::announcements::Announcement::Total`].
+    /// With `<resumed/>`, the first value of [`Announcement::Total`].
     pub total: Option<u32>,
     pub extensions: Extensions,
     /// The files that travel with the message.
@@ -88,7 +88,7 @@ pub struct Fmuc {
     pub echo: bool,
     /// The user did not join the sending room directly, but through another federated room.
     pub relayed: bool,
-    /// With `<resumed/>`, the first value of [`super::announcements::Announcement::Path`].
+    /// With `<resumed/>`, the first value of [`Announcement::Path`].
     pub path: Option<Vec<BareJid>>,
     /// The intended recipient of a private message. The nickname alone is not enough, because another user may take it
     /// while the message is in transit.
@@ -131,6 +131,7 @@ impl Fmuc {
     }
 
     /// Drops the extensions, leaving only the content that XEP-0289 defines.
+    #[must_use]
     pub fn without_extensions(self) -> Self {
         Self { from: self.from, control: self.control.filter(Control::is_standard), ..Self::default() }
     }

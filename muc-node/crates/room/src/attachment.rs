@@ -1,7 +1,7 @@
 //! Ties files to the messages that post them, and points their URLs to this site's copies.
 //!
 //! The room log keeps a message's content as its author wrote it, and lists its files beside it. Only output is
-//! rewritten. `federation::attachments` passes that list between sites.
+//! rewritten. `federation/sequence/attachments.rs` passes that list between sites.
 
 mod links;
 

@@ -31,6 +31,7 @@ impl Range {
         Self((first, 0), (UnixMs(last.0.saturating_add(1)), 0))
     }
 
+    #[must_use]
     pub fn union(self, other: Option<Self>) -> Self {
         other.map_or(self, |other| Self(self.0.min(other.0), self.1.max(other.1)))
     }

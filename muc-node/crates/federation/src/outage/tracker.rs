@@ -74,6 +74,7 @@ impl LateMessages {
         *known = Some(known.map_or(one, |known| known.merge(one)));
     }
 
+    #[must_use]
     pub fn merge(self, other: Self) -> Self {
         Self { count: self.count + other.count, first: self.first.min(other.first), last: self.last.max(other.last) }
     }

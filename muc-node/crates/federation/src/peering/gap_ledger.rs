@@ -167,7 +167,7 @@ impl GapLedger<'_> {
 
     /// Records the peer's report that messages will not reach other rooms.
     pub fn record_unreached(&mut self, missed: Missed, outbox: &mut impl Writer) {
-        let Gaps { elsewhere, unreached, .. } = &mut self.gaps;
+        let Gaps { elsewhere, unreached, .. } = &mut *self.gaps;
         unreached.extend(missed.unreached.into_iter().take(MAX_UNREACHED_ROOMS.saturating_sub(unreached.len())));
         elsewhere.add_pending(missed.gap);
         self.gaps.save(&self.row.peer, outbox);

@@ -72,12 +72,12 @@ mod tests {
     #[test]
     fn leaves_queued_during_an_outage_are_bounded() {
         let peer = BareJid::new("orchard@conference.verona.lit").unwrap();
-        let mut peering = Peering::new(&peer, Direction::Uplink, Flavour::Openfire, Seq(0), Now::default());
+        let mut peering: Peering = Peering::new(&peer, Direction::Uplink, Flavour::Openfire, Seq(0), Now::default());
         peering.row.state = PeeringState::Down;
         for n in 0..5 * MAX_PENDING_LEAVES {
             peering.queue_leave_if_missed(&Jid::new(&format!("u{n}@wonderland.lit/r")).unwrap(), &"Alice".into());
         }
-        assert_eq!(peering.take_pending_leaves().len(), MAX_PENDING_LEAVES);
-        assert!(peering.take_pending_leaves().is_empty());
+        assert_eq!(peering.roster.take_pending_leaves().len(), MAX_PENDING_LEAVES);
+        assert!(peering.roster.take_pending_leaves().is_empty());
     }
 }

@@ -1,7 +1,7 @@
 //! The state of a join and of the sync that follows it, on the downstream and the upstream side. In a sync, each room
 //! sends its occupants and the messages that the other room lacks.
 //!
-//! Lets both directions catch up at once. With `<backlog/>`, the upstream room ends the sync before it sends the missed
+//! Both directions can catch up at once. With `<backlog/>`, the upstream room ends the sync before it sends the missed
 //! messages. They follow while the peering is up, and the subject still marks their end.
 
 use std::collections::{BTreeMap, BTreeSet};

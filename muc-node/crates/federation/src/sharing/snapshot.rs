@@ -98,6 +98,7 @@ impl Notes {
         config
     }
 
+    #[must_use]
     pub fn with_entries<'a>(mut self, applied: impl Iterator<Item = (&'a BareJid, Affiliation)>) -> Self {
         for (user, value) in applied {
             self.entries.entry(user.clone()).or_insert(Entry::plain(value));

@@ -67,6 +67,7 @@ impl State {
     }
 
     /// Interprets another site's state. A site that got only a link does not know that the message has files.
+    #[must_use]
     pub fn relative_to(self, files: &[FileId]) -> Self {
         match self {
             Self::WithFiles(_) if files.is_empty() => Self::Stored,

@@ -1,4 +1,5 @@
-//! The control stanzas between rooms. Each is a presence whose `<fmuc/>` has one of these children.
+//! The control stanzas between rooms, each a presence whose `<fmuc/>` has a [`Control`] as its child, and the small
+//! elements that they share with other stanzas.
 
 use std::time::Duration;
 

@@ -49,7 +49,7 @@ pub fn range_of(element: &ChildRef<'_>) -> Range<usize> {
     offset("begin").zip(offset("end")).filter(|(begin, end)| begin < end).map_or(0..0, |(begin, end)| begin..end)
 }
 
-/// Parses the output of [`for_peer`].
+/// Parses a `<mention/>` child of `<fmuc/>`.
 pub(crate) fn parse_mention(element: &ChildRef<'_>) -> Mention {
     Mention {
         user: element.attr("jid").and_then(|jid| BareJid::new(&jid).ok()),

@@ -1,5 +1,5 @@
 //! Adds the rooms of peer sites to this service's room list, if local users can join them on demand. An on-demand room
-//! is a local room that is created by a user's join and federates with the peer's room (see `federation/on_demand.rs`
+//! is a local room that is created by a user's join and federates with the peer's room (see `sharing/on_demand.rs`
 //! in `warren_room`).
 //!
 //! The peers' lists are polled in the background, and queries are served from the cache. In a cluster, the node that

@@ -1,4 +1,7 @@
-//! A private conversation between users of different sites (docs/design/0014-conversations.md).
+//! How does a private conversation reach another site? (docs/design/0014-conversations.md)
+//!
+//! [`Conversation`] sets the members and the route of a conversation, so it may change the whole room. The part owns
+//! the [`ConversationState`].
 //!
 //! Each site on the route has a copy. The copies form a chain of ordinary peerings, in which each joins the next one
 //! towards the member with the greater address. Both ends can therefore start at once.
@@ -361,7 +364,7 @@ impl Conversation<'_> {
         match Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.control) {
             Some(Control::File(signal)) if is_admitted => self.room.files().handle_file_signal(peer, signal),
             Some(Control::Erase(signal)) if is_admitted => {
-                self.room.erasures().handle_erase_signal(peer, &signal, None)
+                self.room.erasures().handle_erase_signal(peer, &signal, None);
             }
             _ => self.refuse_copy(stanza, peer),
         }

@@ -1,4 +1,5 @@
-//! Recognises the stanzas of peer rooms, and passes each to the code that handles it.
+//! Passes each input to the parts that it concerns. This file recognises and routes the stanzas of peer rooms, and
+//! `events` handles all other inputs.
 
 mod events;
 
@@ -239,7 +240,7 @@ impl<'a> Federation<'a> {
             Control::Known(known) => self.room.announcements().handle_known(peer, *known),
             Control::Erase(signal) => self.room.erasures().handle_erase_signal(peer, signal, fmuc.p.as_deref()),
             Control::EarlyReceipt(receipt) => {
-                self.room.sender().sequence().handle_early_receipt(peer, &receipt.id, receipt.is_stored)
+                self.room.sender().sequence().handle_early_receipt(peer, &receipt.id, receipt.is_stored);
             }
             Control::Status(signal) => self.room.status().handle_status_signal(peer, signal),
             Control::Unheard(report) => self.room.sender().sequence().handle_unheard(peer, report),

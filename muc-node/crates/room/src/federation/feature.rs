@@ -1,7 +1,8 @@
-//! The interface between the federation protocol and the features that build on it.
+//! The events by which the parts learn about peers, and the state of those that are a
+//! [`PeerFeature`](super::PeerFeature).
 //!
-//! Such a feature changes only its own state. It reads the room through a [`FederationView`], emits effects through the
-//! outbox, and learns about peers from [`PeerEvent`]s.
+//! That state is separate from [`FederationState`](super::FederationState), so that a feature can change the one while
+//! it reads the other.
 
 use std::time::Duration;
 

@@ -1,18 +1,16 @@
-//! Replicates the files of a room's messages (docs/protocol-files.md, docs/design/0019-file-replication.md).
+//! Which files does the room fetch or serve next? (docs/protocol-files.md, docs/design/0019-file-replication.md)
+//!
+//! The part is a [`PeerFeature`]: it reads the room, and changes only the [`Transfers`] and the stored files.
 //!
 //! The room pulls each file from a peer, block by block. The stored prefix is the only durable state of a transfer.
+//! [`Suppliers::supplier_of`](warren_federation::files::Suppliers::supplier_of) chooses the peer to ask.
 //!
 //! - `access`: the peers that exchange files with this room, and the messages that they may see
 //! - `pending`: the files that this room lacks
-//! - `download`: the state and the verification of one such file
-//! - `failure`: why a transfer has failed
-//! - `suppliers`: which peer is asked, and when the room gives up
+//! - `search`: the rounds in which the room asks the suppliers
 //! - `revisit`: further attempts at large and at lost files
 //! - `fetch`: sends requests, and handles their responses
-//! - `window`: the outstanding requests to one peer, and loss detection
-//! - `pace`: the size of requests
 //! - `serve`: responds to the requests of peers
-//! - `signal`: the elements between sites
 
 mod access;
 mod fetch;

@@ -1,3 +1,23 @@
+//! With which rooms is this one joined, and when does it sync?
+//!
+//! [`Joins`] is the only type that drives and closes a peering, and it may change the whole room.
+//! [`JoinSender`] only sends. The part owns the state of a failover, the announcements and the precedence of each sync.
+//!
+//! A sync begins when the state machine of a [`Peering`](warren_federation::peering::Peering) returns `Action::Join`.
+//! [`Joins::send_join_to_peer`] sends the join, and [`Joins::handle_peer_join`] answers it on the other site. Both
+//! rooms ask [`Positions`](super::repair::Positions) after which entry to resend.
+//!
+//! - `drive`: passes events to the peerings, and performs their actions
+//! - `downstream`, `upstream`: the two sides of a join
+//! - `extensions`: negotiation in a join
+//! - `uplinks`, `standby`: the choice of the upstream room, and failover
+//! - `tree`: cycle detection, and occupants whose route changes
+//! - `reconnect`: peerings that outlast an outage without a sync, and the order of the syncs on a slow link
+//! - `throttle`: limits on bulk transfers and on peerings per service
+//! - `announcements`: values of which a connected peer should have the latest, such as planned maintenance
+//! - `clock`: measures the offset of a peer's clock
+//! - `openfire`: workarounds for Openfire
+
 mod announcements;
 mod clock;
 mod downstream;

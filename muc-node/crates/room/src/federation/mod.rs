@@ -1,7 +1,8 @@
 //! Federation with rooms on other sites (XEP-0289), with exactly-once delivery into each site's room log.
 //!
 //! A room resends from its log any entry that a peer has missed. The receiving room commits each entry and its id in
-//! one transaction, so it knows exactly what it has received. `docs/protocol.md` specifies the protocol.
+//! one transaction, so it knows exactly what it has received. `docs/protocol.md` specifies the protocol, and
+//! `ARCHITECTURE.md` follows a peer's message through the parts.
 //!
 //! A *downstream* room joins an *upstream* room; XEP-0289 calls them the joining and the joined node. Their
 //! relationship is a *peering*: an *uplink* for the downstream room, and a *downlink* for the upstream room. Each join
@@ -11,66 +12,27 @@
 //! A *Warren* peer supports the protocol extensions, and a *plain* peer implements only XEP-0289. "Listing N" refers to
 //! the examples of that XEP.
 //!
-//! [`FederationState`] owns the data. [`Federation`] borrows the whole room to apply what peers send, and [`Sender`]
-//! borrows only enough to send to them. Two read-only types make the decisions: [`policy::Policy`] uses only the
-//! configuration, and [`Topology`] also uses the current peerings.
+//! Each folder is a *part* that answers one question. Its submodules and its state are private to it. What needs no
+//! room is in the crate [`warren_federation`].
 //!
-//! - `wire`: the `<fmuc/>` element and its extensions
-//! - `control`: the control stanzas
-//! - `feature`: the interface for the features that build on the protocol
-//! - `sender`: the type that sends to peers
-//! - `peering`: the state machine of one peering
-//! - `policy`: which rooms may join, and which users a peer may vouch for
-//! - `admission`: the privileges of remote users, and their refusal
-//! - `downstream`, `upstream`: the two sides of a join
-//! - `extensions`: negotiation in a join
-//! - `clock`: the offset of a peer's clock
-//! - `uplinks`: selection of the upstream room, and failover
-//! - `standby`: the standby hub of a fleet
-//! - `tree`: cycle detection, and occupants whose route changes
-//! - `outbound`, `inbound`, `ingest`: sending, receiving and logging entries
-//! - `position`, `lineage`: where a sync starts
-//! - `continuity`: whether the room lacks messages after a failover or a loss of data
-//! - `resync`: resending the entries that a peer has missed
-//! - `early`: messages that overtake a backlog
-//! - `gap`: reports of missing messages
-//! - `link`: delays and interruptions of the link to a peer's site
-//! - `reconnect`: peerings that outlast an outage without a sync, and the order of the syncs on a slow link
-//! - `render`: serialisation of entries and occupants for peers
-//! - `dispatch`: classification of incoming stanzas
-//! - `remote_occupants`: presence of the peers' users
-//! - `reconcile`, `sketch`: occupant list reconciliation
-//! - `summary`: a total instead of the occupants of other sites
-//! - `listings`: the absent people of other sites
-//! - `seen`: deduplication of messages that arrive by several routes
-//! - `replica`: primary-replica mode
-//! - `nicks`: nickname conflicts
-//! - `unlogged`: private messages and kicks, which bypass the room log
-//! - `receipts`: errors for private messages that a peer has not confirmed
-//! - `moderation`: kicks, bans and message moderation across sites
-//! - `remote_bans`: the remembered bans of other sites
-//! - `held`, `unheard`: messages that this room refuses, and the notification of their authors
-//! - `status`: the sites on which a message is stored
-//! - `outage`: notices about outages and late messages
-//! - `disclosure`: the statement of the sites with which the room is shared
-//! - `records`: storage for the state of `remote_bans`, `held`, `outage` and `disclosure`
-//! - `conversation`: private conversations between users of different sites
-//! - `erasures`: the erasure of a user on the other sites
-//! - `recovery`: fetches the messages that a site has lost from its peers
-//! - `files`: the replication of files
-//! - `awake`: the mark of a room that must be loaded although it is empty
-//! - `announcements`: values of which a connected peer should have the latest
-//! - `maintenance`: announced downtime of a site
-//! - `on_demand`: local rooms that are created to join a peer's room
-//! - `shared`: the form fields that list and configure federated rooms
-//! - `sharing`: offers, with which a room creates its copies on other sites
-//! - `holding`: the rooms that a site holds for a recovering peer
-//! - `versioned`: state of which a peer should have the latest value
-//! - `stored_copy`: recognises a copy without loading it
-//! - `health`, `reason`: the state of each peering and its cause, for administrators
-//! - `attachments`: the list of a message's files
-//! - `openfire`: workarounds for Openfire
-//! - `throttle`: limits on bulk transfers and on peerings per service
+//! - `join`: With which rooms is this one joined, and when does it sync?
+//! - `sequence`: What does the room send next, and does it admit this message?
+//! - `repair`: After which log position does a sync start, and which messages will never arrive?
+//! - `recovery`: Which older messages does a peer's archive have that this one lacks?
+//! - `sharing`: Which sites have a copy of this room, and on what terms?
+//! - `conversation`: How does a private conversation reach another site?
+//! - `presence`: Who is here from other sites, and with which privileges?
+//! - `removal`: Who and what has another site removed?
+//! - `files`: Which files does the room fetch or serve next?
+//! - `status`: Where is a message stored, and which sites are unreachable?
+//!
+//! The other modules serve all parts:
+//!
+//! - `dispatch`: [`Federation`], which passes each input to the parts
+//! - `borrows`: how much of the room a part may change
+//! - `state`, `feature`: where the room keeps the peerings and the state of the parts
+//! - `topology`: read-only questions about the current peerings. Each part adds the questions about its own state.
+//! - `render`: entries and occupants as stanzas for peers
 
 #[macro_use]
 mod borrows;

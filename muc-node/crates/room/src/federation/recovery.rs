@@ -1,12 +1,17 @@
-//! Recovers the messages that a peer has and this room lacks (docs/protocol-recovery.md, docs/design/0024-recovery.md).
+//! Which older messages does a peer's archive have that this one lacks? (docs/protocol-recovery.md,
+//! docs/design/0024-recovery.md)
 //!
-//! The room pulls them beside the peering. It compares digests of periods with its *source*, and fetches what differs.
-//! An interrupted pull starts again, because the digests then skip what is already stored.
+//! [`Recovery`] appends and clears log entries, so it may change the whole room. The part owns [`Recoveries`] and
+//! [`RecoveredIds`].
 //!
-//! - `signal`: the requests and responses, and their stanzas
-//! - `index`: a summary of the whole log in memory
+//! The room pulls the messages beside the peering. It compares digests of periods with its *source*, using
+//! [`warren_federation::archive`], and fetches what differs. An interrupted pull starts again, because the digests then
+//! skip what is already stored.
+//!
+//! - `inventory`: which rooms a site holds for a recovering peer
+//! - `index`: builds a summary of the whole log in memory
 //! - `pull`, `session`: the stored progress for one source, and the running comparison
-//! - `accept`, `allowance`: which entries a source may supply, and how they are logged
+//! - `accept`: which entries a source may supply, and how they are logged
 //! - `serve`, `access`: the source's side, and what a site may obtain
 //! - `announce`: tells the occupants and the other peers
 //! - `ids`: recognises the ids of recovered messages later

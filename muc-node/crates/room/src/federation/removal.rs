@@ -1,3 +1,13 @@
+//! Who and what has another site removed?
+//!
+//! [`Removal`] removes occupants and erases messages, so it may change the whole room. [`RemovalSender`] checks
+//! moderations and exchanges bans, and a [`PeerFeature`](super::PeerFeature) tracks the erasures. The part owns the
+//! [`RemoteBans`] and the [`Erasures`].
+//!
+//! - `moderation`: kicks, bans and message moderation across sites
+//! - `remote_bans`: the remembered bans of other sites
+//! - `erasures`: the erasure of a user on the other sites
+
 mod erasures;
 mod moderation;
 mod remote_bans;

@@ -49,7 +49,7 @@ pub(super) fn message(
 pub(super) struct PresenceOptions<'a> {
     /// Adds the XEP-0045 join element.
     pub is_join: bool,
-    /// Adds the mark of [`super::listings`].
+    /// Adds the mark of [`Listings`](super::presence::Listings).
     pub is_listed: bool,
     /// Supplies the actor and reason of a role change.
     pub change: Option<&'a RoleChange>,

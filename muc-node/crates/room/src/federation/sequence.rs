@@ -1,3 +1,24 @@
+//! What does the room send next, and does it admit this message?
+//!
+//! [`Sequence`] appends peers' messages to the log and publishes them, so it may change the whole room.
+//! [`SequenceSender`] only sends. The part owns the recent message ids, the early copies, the held messages, a
+//! replica's queue and the receipts for private messages.
+//!
+//! [`Sequence::handle_peer_message`] checks a message's place in the sequence, and [`Sequence::ingest_peer_message`]
+//! admits or refuses it. Only a message that a recovery fetches takes another way, in [`recovery`](super::recovery).
+//!
+//! - `inbound`: the order of a peer's stanzas, and whether an author may send
+//! - `ingest`: admits a message once, and logs it
+//! - `held_messages`, `unheard`: messages that this room refuses, and the notification of their authors
+//! - `seen`: which messages a room has, whatever their route
+//! - `outbound`: sends new log entries
+//! - `resync`: resends the entries that a peer has missed, from the position that [`repair`](super::repair) has chosen
+//! - `early`: messages that overtake a backlog
+//! - `recall`: takes a retracted message out of a link's queue
+//! - `attachments`: the list of a message's files
+//! - `replica`: primary-replica mode
+//! - `unlogged`: private messages and kicks, which bypass the room log
+
 mod attachments;
 mod early;
 mod held_messages;

@@ -1,17 +1,24 @@
-//! A room offers itself to another site, which then keeps a *copy* that stays joined (docs/protocol-fleets.md).
+//! Which sites have a copy of this room, and on what terms? (docs/protocol-fleets.md)
 //!
-//! - `offers`: what a room offers to each site, repeated until that site has stored it
-//! - `checks`: whether a site still has its copy
-//! - `copy`: the creation of a copy, and how it follows its *source*
+//! A room *offers* itself to another site, which then keeps a *copy* that stays joined. [`Sharing`] applies offers to
+//! the configuration and the affiliations, so it may change the whole room. The offering side is a [`PeerFeature`] that
+//! changes only the [`Offers`], and [`SharingSender`] updates the [`Disclosure`]. The part also owns the
+//! [`SharingState`], and is the only one that changes the room's [`Shares`].
+//!
+//! - `derivation`: what each site should have
+//! - `offers`: repeats each offer until its site has stored it
+//! - `follow`: the creation of a copy, and how it follows its *source*
 //! - `access`: the order of a loss of access and the later messages
 //! - `ending`: withdrawn and detached copies
 //! - `restore`: what a restored source adopts from its copies
-//! - `delegation`, `restriction`: the offer to a standby hub, and what that passes on to the ships
+//! - `delegation`: the offer to a standby hub, and what that passes on to the ships
 //! - `snapshot`, `state_recovery`, `adoption`: how a recovering source gets its identity, members and settings back
 //! - `hub_change`: copies that move to another hub, or become the original room
 //! - `invitations`: invitations for users of other sites, and the routes to them
-//! - `all_sites`, `remote_owners`: users' rooms for all sites, and owners who use a copy
-//! - `terms`, `signal`: the content of an offer, and the XML forms
+//! - `all_sites`, `move_to_hub`: users' rooms for all sites
+//! - `remote_owners`: owners who use a copy
+//! - `on_demand`: local rooms that are created to join a peer's room
+//! - `disclosure`, `form_fields`: show users with which sites the room is shared
 
 mod access;
 mod adoption;

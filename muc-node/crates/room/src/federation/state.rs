@@ -1,5 +1,4 @@
-//! The federation state of one room. Methods that also need to change other parts of the room belong to
-//! [`super::Federation`].
+//! The peerings of one room, and the state of the parts of federation.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::RangeMut;

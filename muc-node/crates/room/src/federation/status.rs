@@ -1,18 +1,19 @@
-//! Delivery status: the sites on which a message is stored. The status may lag, but never claims too much.
+//! Where is a message stored, and which sites are unreachable?
 //!
-//! For a direct peer, the room derives a watermark from acknowledgements. It asks the peer about a message only if
-//! a user requests the status, and the peer relays to further sites or its acknowledgement proves nothing. The peer
-//! answers in the same way, and then reports changes. `docs/protocol-delivery.md` specifies the exchange.
+//! The delivery status is a [`PeerFeature`] that changes only the [`DeliveryStatus`]. [`Health`] borrows the whole room
+//! in order to post notices about [`Outages`], and [`HealthSender`] reports the state of the peerings to the node.
 //!
-//! - `ledger`: the log positions that a direct peer has stored
-//! - `estimate`: the wait behind a backlog
-//! - `answers`: what a peer has reported
+//! The status may lag, but never claims too much. For a direct peer, the room derives a watermark from
+//! acknowledgements. It asks the peer about a message only if a user requests the status, and the peer relays to
+//! further sites or its acknowledgement proves nothing. The peer answers in the same way, and then reports changes.
+//! `docs/protocol-delivery.md` specifies the exchange.
+//!
 //! - `messages`: the messages whose status is wanted, and those that this room has refused
 //! - `files`: this site's progress with the files of those messages
-//! - `report`: the status of one message
+//! - `routes`: combines what the peers have reported into the status of one message
 //! - `review`: sends the due questions, answers and notifications
-//! - `signal`: the elements between sites
-//! - `site_list`: the sites behind the peers
+//! - `outage`: notices about outages and late messages
+//! - `health`: the state of each peering, for administrators
 
 mod files;
 mod health;

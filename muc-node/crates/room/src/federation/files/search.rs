@@ -1,4 +1,4 @@
-//! Runs the rounds of the search for a file. [`Suppliers`] chooses the peer to ask, and judges each round.
+//! Runs the rounds of the search for a file. [`Suppliers::supplier_of`] chooses the peer to ask, and judges each round.
 
 use jid::BareJid;
 use warren_federation::files::{NextRound, Suppliers, TransferFailure};

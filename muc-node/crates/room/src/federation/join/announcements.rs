@@ -5,7 +5,7 @@
 //!
 //! A peer that has not negotiated versions gets each value once, and its values are accepted in the order of arrival.
 //!
-//! Planned maintenance. Before a site goes down, it tells its peers when it will be back. Until that time, the peers
+//! Before a site goes down for maintenance, it tells its peers when it will be back. Until that time, the peers
 //! keep that site's users as occupants and show them as away.
 
 use std::collections::BTreeMap;

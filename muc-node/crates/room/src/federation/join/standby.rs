@@ -2,9 +2,8 @@
 //!
 //! - `failover`: when a ship's copy joins the standby, and when it returns
 //! - `failback`: how the hub and the standby respond to a ship
-//! - `position`: what the sync after such a move omits
 //!
-//! The standby's offer is in `sharing/delegation.rs`, and its effect on a ship's members in `sharing/restriction.rs`.
+//! The standby's offer is in `sharing/delegation.rs`. `repair/standby.rs` decides what the sync after a move omits.
 
 mod failback;
 mod failover;

@@ -12,7 +12,7 @@ use warren_federation::{Privileges, Record, records, wire};
 use warren_model::people::{Lookup, People};
 use warren_model::{Affiliation, LogKind, RecordRow, Role, Row, Seq};
 
-use super::{Presence, PresenceSender, admission, nicks};
+use super::{Presence, PresenceSender, nicks, privileges};
 use crate::feature::members;
 use crate::federation::render;
 use crate::payload::{Leave, Payload, Unlisting};
@@ -157,7 +157,7 @@ fn may_be_listed(view: RoomView<'_>, user: &BareJid, peer: Option<&BareJid>) -> 
     policy.may_vouch(peer, user)
         && (is_suspended || policy.is_uplink_candidate(peer) || policy.allows_downlink_from(peer))
         && view.affiliations.listed_unless_banned(user, view.info) != Affiliation::Outcast
-        && admission::remote_privileges(view, peer, user, Privileges::default()).is_ok()
+        && privileges::remote_privileges(view, peer, user, Privileges::default()).is_ok()
 }
 
 impl PresenceSender<'_> {

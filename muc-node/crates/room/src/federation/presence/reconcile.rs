@@ -11,7 +11,7 @@ use warren_federation::sketch::fingerprint;
 use warren_federation::{OccupantDiff, OccupantSketch, Privileges, Sketch};
 use warren_xmpp::{El, ns};
 
-use super::{PresenceSender, admission};
+use super::{PresenceSender, privileges};
 use crate::federation::{Topology, render};
 use crate::state::{Affiliations, Nick, Occupant, RoomInfo, RoomView};
 
@@ -80,7 +80,7 @@ fn peer_fingerprints(view: RoomView<'_>, topology: Topology<'_>, peer: &BareJid)
             && view.occupants.by_jid(user).is_none()
             && topology.occupant_via_other_peer(peer, user).is_none()
             && topology.policy().may_vouch(peer, user)
-            && admission::remote_privileges(view, peer, user, privileges).is_ok()
+            && privileges::remote_privileges(view, peer, user, privileges).is_ok()
     };
     let to_entry = |occupant: &Occupant| {
         (

@@ -7,7 +7,7 @@ use warren_federation::{Event, Fmuc, Loss, MucUser, Privileges};
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::{Content, PresenceType, Stanza, ns};
 
-use super::{Presence, admission, nicks};
+use super::{Presence, nicks, privileges};
 use crate::feature::{leave, nick, presence, role, sanitize_presence};
 use crate::federation::{Peering, Topology};
 use crate::payload::{Cause, Join, Leave, Payload};
@@ -29,7 +29,7 @@ impl Presence<'_> {
             // starts that response. A Warren peer starts its response with `<resumed/>`, so a presence that arrives
             // first belongs to an earlier join and is ignored.
             Some((PeeringState::Joining, false)) if !self.policy().expects_warren(peer) => {
-                self.room.joins().begin_plain_sync(peer)
+                self.room.joins().begin_plain_sync(peer);
             }
             Some((PeeringState::Syncing | PeeringState::Up | PeeringState::Leaving, _)) => {}
             _ => return,
@@ -87,7 +87,7 @@ impl Presence<'_> {
             self.sender().refuse_unvouched_user(peer, user, remote_nick.as_str());
             return None;
         }
-        let cause = match admission::remote_privileges(self.room.view(), peer, user, claimed) {
+        let cause = match privileges::remote_privileges(self.room.view(), peer, user, claimed) {
             Ok(privileges) => return Some(privileges),
             Err(cause) => cause,
         };

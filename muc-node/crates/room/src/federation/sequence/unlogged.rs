@@ -1,6 +1,6 @@
 //! Federation traffic that bypasses the room log: private messages (XEP-0289 5.6) and kicks (5.5).
 //!
-//! Tells the author of a private message that the next site has not confirmed it. Each room on the route watches its
+//! The author of a private message is told if the next site has not confirmed it. Each room on the route watches its
 //! own link. The message is not resent, because its content is never stored.
 
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! Derives a hub's [`Delegation`] to its standby, and enforces it there.
 //!
-//! Lets a standby pass on the removals and bans that a ship has missed, ahead of any later message.
-//!
-//! A *restriction* has the form of an offer, but the ship applies only the part that narrows access.
+//! The standby passes on the removals and bans that a ship has missed, ahead of any later message. Such a *restriction*
+//! has the form of an offer, but the ship applies only the part that narrows access.
 
 use std::time::Duration;
 

@@ -1,6 +1,5 @@
 //! The stored offer for each site, which the room repeats until that site has confirmed it.
-//!
-//! Asks a site whether it still has the copy that it has confirmed.
+//! Afterwards, the room checks that the site still has its copy.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;

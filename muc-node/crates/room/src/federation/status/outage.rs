@@ -1,10 +1,8 @@
-//! Announces outages and late messages to the room's occupants.
+//! Announces outages and late messages to the room's occupants. [`warren_federation::outage`] decides when a notice is due.
 //!
-//! - `tracker`: when a notice is due
 //! - `text`: the wording
 //! - `digest`: one notice for many sites
 //! - `outgoing`: this site's own messages that an outage delays
-//! - `reports`: outages elsewhere in a tree of rooms
 //! - `sites`: the current state of each site, for clients
 
 mod digest;

@@ -3,7 +3,7 @@
 //! An input only schedules a review. One review covers all changes since the previous one, and a long review delays
 //! the next, so the status takes a bounded share of the room's time.
 //!
-//! The sites behind the peers, for a room's list of sites. A question without messages requests only that list.
+//! A question without messages requests only the sites behind a peer, for the room's list of sites.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

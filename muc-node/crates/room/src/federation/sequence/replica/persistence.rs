@@ -1,7 +1,7 @@
 //! Stores the messages that a replica has sent to its primary room and not yet received back. They are kept as hidden
 //! entries in the room log, so that they survive a restart.
 //!
-//! Recognises a local user's repeat of a message that is not in the log yet, because it waits for the primary room.
+//! A local user's repeat of such a message is recognised here.
 //! [`crate::feature::repeats`] handles the repeats of logged messages.
 
 use jid::Jid;
