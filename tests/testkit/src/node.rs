@@ -278,13 +278,16 @@ pub fn program(name: &str, args: impl IntoIterator<Item: Into<OsString>>) -> Res
 }
 
 /// The path of the `muc-node` binary from the same build. It is next to the current executable, or one directory up if
-/// that executable is a test in Cargo's `deps` directory.
+/// that executable is a test in Cargo's `deps` directory. `WARREN_TEST_BINARY` selects another build.
 ///
 /// # Errors
 /// Fails if the binary is missing. The error includes the build command.
 pub fn binary() -> Result<&'static str> {
     static BINARY: OnceLock<std::result::Result<String, String>> = OnceLock::new();
     let found = BINARY.get_or_init(|| {
+        if let Ok(file) = std::env::var("WARREN_TEST_BINARY") {
+            return Ok(file);
+        }
         let here = std::env::current_exe().map_err(|error| format!("cannot locate the current executable: {error}"))?;
         let file = here.ancestors().skip(1).take(2).map(|dir| dir.join("muc-node")).find(|file| file.is_file());
         let file = file.ok_or_else(|| missing_binary_message(&here))?;
