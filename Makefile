@@ -1,6 +1,8 @@
 # Each target installs what it needs, or names what is missing. `make help` lists the targets.
-# The profile quick builds fastest, and ci is optimised enough for tests that measure time. PROFILE overrides the choice.
-run: PROFILE ?= quick
+# Cargo.toml describes the profiles. PROFILE overrides the choice.
+run run-build: PROFILE ?= quick
+sim sim-build soak soak-build images deb: PROFILE ?= optimised
+bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sites-bench-build: PROFILE ?= optimised
 PROFILE ?= ci
 CARGO   ?= cargo
 SEEDS   ?= 1000
@@ -26,16 +28,19 @@ export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
+.PHONY: run-build sim-build soak-build bench-build sites-bench-build test-run
 .PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
 
 # `exec` passes Ctrl-C to the node, and lets make wait for its clean exit.
-run: web-client  ## Run two federated sites with a web client on this machine, until Ctrl-C (HTTP_PORT=5280, XMPP_PORT=5222)
+run: run-build   ## Run two federated sites with a web client on this machine, until Ctrl-C (HTTP_PORT=5280, XMPP_PORT=5222)
+	@exec $(OUT)/muc-node dev --two-sites $(if $(HTTP_PORT),--http-port $(HTTP_PORT)) $(if $(XMPP_PORT),--xmpp-port $(XMPP_PORT))
+
+run-build: web-client
 	@command -v $(CARGO) >/dev/null || { echo "error: cargo is missing: install Rust from https://rustup.rs" >&2; exit 1; }
 	$(CARGO) build $(FLAGS) -p warren-muc-node --no-default-features
-	@exec $(OUT)/muc-node dev --two-sites $(if $(HTTP_PORT),--http-port $(HTTP_PORT)) $(if $(XMPP_PORT),--xmpp-port $(XMPP_PORT))
 
 web-client:      ## Build the web client into target/web-client, where a built muc-node finds it (needs npm)
 	@./packages/web-client $(TARGET)/web-client
@@ -62,12 +67,16 @@ cluster-demo: cluster-tools ## Run an API server, the operator and three nodes, 
 	$(BUILD)
 	@$(OUT)/warren-demo --cluster
 
-test-build:
+test-build soak-build:
 	$(TEST) --no-run
 	$(BUILD)
 
 test: test-build ## Run the tests that need only Rust, make and a C compiler
 	@./tests/default-suite $(TEST)
+
+test-run: test-build ## Test the program that make run builds, which has fewer features than the tested one
+	$(MAKE) run-build PROFILE=quick
+	WARREN_TEST_BINARY=$(abspath $(TARGET))/quick/muc-node $(TEST) --test node -- web::dev:: commands::init:: --skip system::
 
 test-web-client: ## Run the web client's unit tests (needs npm)
 	@./tests/browser/install muc-node/web-client
@@ -84,9 +93,9 @@ test-browsers:   ## Run a short story of the web client in Firefox and WebKit (a
 
 # The API server, kubectl and Helm run only briefly, and would spend much of that time on garbage collection.
 test-system: export GOGC ?= 400
-test-system: deps browser cluster-tools $(if $(ONLY)$(NIGHTLY),,test-web-client) ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name, ALL=1 adds the nightly ones, NIGHTLY=1 runs only those)
+test-system: deps browser cluster-tools $(if $(ONLY)$(NIGHTLY),,test-web-client) ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name, ALL=1 adds the nightly ones, NIGHTLY=1 or a nextest filter runs only those)
 	$(BUILD)
-	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)$(if $(NIGHTLY), - default())' \
+	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)$(if $(NIGHTLY), & ($(if $(filter 1,$(NIGHTLY)),all(),$(NIGHTLY))) - default())' \
 	  $(if $(ALL)$(NIGHTLY)$(ONLY),--ignore-default-filter) $(ONLY)
 
 test-nightly:    ## Run the stages of the nightly workflow at a reduced size (as root; ONLY="sim soak", FULL_SIZE=1)
@@ -109,13 +118,13 @@ cluster-test: deps browser cluster-tools ## Install the charts on a local Kubern
 	@echo "skipping the test that needs cert-manager$(if $(BEFORE),, and the upgrade test that needs BEFORE=DIR)"
 	IP_FAMILY=$(IP_FAMILY) WARREN_BEFORE=$(BEFORE) $(TEST) --test cluster -- --ignored --skip system:: --nocapture --skip certificate:: $(if $(BEFORE),,--skip upgrade::) $(STORY)
 
-cluster-kind: deps browser cluster-tools images ## Run the same tests on kind (needs Docker, not root)
+cluster-kind: deps browser cluster-tools ## Run the same tests on kind (needs Docker, not root)
+	$(MAKE) images PROFILE=$(PROFILE)
 	@./images/build $(OUT) $(TARGET)/images/next localhost/next
 	@./tests/cluster/images $(TARGET)/images
 	./tests/cluster/kind $(TARGET)/images $(TEST) --test cluster -- --ignored --skip system:: --nocapture $(STORY)
 
-soak: deps       ## Run the long tests at full size (TREES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
-	$(BUILD)
+soak: deps soak-build ## Run the long tests at full size (TREES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
 	SEEDS=$(TREES) $(TEST) --test sites trees::
 	PROPTEST_CASES=1000 $(TEST) --test mesh lease::
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
@@ -151,43 +160,45 @@ lint: cluster-tools ## Check formatting, Rust code, dependencies, scripts, chart
 	./tests/lint-javascript
 	$(WITH_TOOLS) actionlint && helm lint --strict --quiet charts/*
 
-bench: deps      ## Check a release build for performance regressions (ONLY=names of benchmarks)
-	@./tests/install-servers ngircd
+bench-build:
 	$(CARGO) build --release --locked -p warren-muc-node -p warren-operator -p warren-bench
+
+sites-bench-build:
+	$(BUILD) --bin warren-bench
+
+bench: deps bench-build ## Check a release build for performance regressions (ONLY=names of benchmarks)
+	@./tests/install-servers ngircd
 ifneq ($(strip $(ONLY)),operator)
 	$(TARGET)/release/warren-bench $(filter-out operator,$(ONLY))
 endif
 ifneq ($(filter operator,$(or $(ONLY),operator)),)
-	WARREN_PROGRAM_DIR=$(abspath $(TARGET)/release) $(MAKE) bench-operator
+	WARREN_PROGRAM_DIR=$(abspath $(TARGET)/release) $(MAKE) bench-operator PROFILE=ci
 endif
 
-bench-fleet:     ## Run a hub and SHIPS paired nodes (100) through outages; measure the hub's cost and one link's bytes
-	$(BUILD) --bin warren-bench
+bench-fleet: sites-bench-build ## Run a hub and SHIPS paired nodes (100) through outages; measure the hub's cost and one link's bytes
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench fleet
 
-bench-office:    ## Restart a node with PEOPLE web clients (10000), and with a tenth of them; measure their return and their chat
-	$(BUILD) --bin warren-bench
+bench-office: sites-bench-build ## Restart a node with PEOPLE web clients (10000), and with a tenth of them; measure their return and their chat
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench office
 
-bench-recovery:  ## Destroy and rebuild the hub of a standby and SHIPS ships (30); measure the failover, the losses and the bytes
-	$(BUILD) --bin warren-bench
+bench-recovery: sites-bench-build ## Destroy and rebuild the hub of a standby and SHIPS ships (30); measure the failover, the losses and the bytes
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench recovery
 
-bench-link:      ## Measure bytes and delays over shaped links (as root; ONLY=link-urgent, for example, selects one)
+bench-link: sites-bench-build ## Measure bytes and delays over shaped links (as root; ONLY=link-urgent, for example, selects one)
 	@./tests/install-servers iproute2
-	$(BUILD) --bin warren-bench
 	$(OUT)/warren-bench $(or $(ONLY),link)
 
-bench-uploads: deps ## Measure a node's memory and chat's latency during 10 uploads of UPLOAD_MB megabytes (100), on both stores
-	$(BUILD) --bin warren-bench
+bench-uploads: deps sites-bench-build ## Measure a node's memory and chat's latency during 10 uploads of UPLOAD_MB megabytes (100), on both stores
 	$(OUT)/warren-bench uploads
 
 bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms (10000) and a tenth of them, without a release build
 	$(BUILD)
 	$(TEST) --test cluster -- --ignored --nocapture operator::scale::
 
-sim:             ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
-	$(BUILD)
+sim-build:
+	$(CARGO) build $(FLAGS) -p warren-sim
+
+sim: sim-build   ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
 	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery --reactions) $(if $(SIM_FILES),--files) $(if $(SIM_SWARM),--swarm) $(SIM_FLAGS)
 
 fuzz: export PATH := $(PATH):$(abspath $(TARGET))/cargo-fuzz/bin

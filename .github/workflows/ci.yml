@@ -85,7 +85,7 @@ jobs:
         if: matrix.stage == 'pods'
         run: |
           git worktree add "$RUNNER_TEMP/before" "$(git rev-list --first-parent -1 --before='1 day ago' HEAD)"
-          make -C "$RUNNER_TEMP/before" images
+          make -C "$RUNNER_TEMP/before" images PROFILE=ci
           echo "BEFORE=$RUNNER_TEMP/before" >> "$GITHUB_ENV"
       - run: >-
           sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE,CHROMIUM,BEFORE
