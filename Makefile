@@ -21,8 +21,8 @@ OUT      = $(TARGET)/$(if $(filter dev,$(PROFILE)),debug,$(PROFILE))
 # No test needs warren-bench, which is slow to compile.
 PROGRAMS := muc-node warren-operator kubectl-warren warren-talk warren-demo warren-sim
 # Tests and demos select the whole workspace: a subset would rebuild dependencies with different features.
-BUILD   := $(CARGO) build $(FLAGS) --workspace $(addprefix --bin ,$(PROGRAMS))
-TEST    := $(CARGO) test $(FLAGS) --workspace
+BUILD    = $(CARGO) build $(FLAGS) --workspace $(addprefix --bin ,$(PROGRAMS))
+TEST     = $(CARGO) test $(FLAGS) --workspace
 export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 # Images and packages select only these, because a workspace build also enables the simulator's fault injection.
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
@@ -67,7 +67,7 @@ cluster-demo: cluster-tools ## Run an API server, the operator and three nodes, 
 	$(BUILD)
 	@$(OUT)/warren-demo --cluster
 
-test-build soak-build:
+test-build:
 	$(TEST) --no-run
 	$(BUILD)
 
@@ -123,6 +123,8 @@ cluster-kind: deps browser cluster-tools ## Run the same tests on kind (needs Do
 	@./images/build $(OUT) $(TARGET)/images/next localhost/next
 	@./tests/cluster/images $(TARGET)/images
 	./tests/cluster/kind $(TARGET)/images $(TEST) --test cluster -- --ignored --skip system:: --nocapture $(STORY)
+
+soak-build: test-build
 
 soak: deps soak-build ## Run the long tests at full size (TREES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
 	SEEDS=$(TREES) $(TEST) --test sites trees::
