@@ -25,8 +25,8 @@ USERS = {"hq": ["hanna", "henry", "hugo"], "ship": ["sam", "sara"]}
 RECORDED_HTTP_PORTS = {"hq": 5280, "ship": 5281}
 RECORDED_S2S_PORT = 5269
 TIMEOUT_SECONDS = 180
-SLOW_BYTES_PER_SECOND = 2000
-BACKLOG = 80
+SLOW_BYTES_PER_SECOND = 1000
+BACKLOG = 40
 # More than two blocks of the search index.
 LOGBOOK_ENTRIES = 140
 PHRASES = ["wind from the north", "Café at db-01", "明日は東京で", *["all quiet"] * 17]
@@ -52,12 +52,13 @@ def wait(what: str, condition: Callable[[], object]) -> None:
 
 def picture(seed: int) -> bytes:
     """Returns a PNG file that is large enough to get smaller versions."""
-    width, height = 2400, 1600
+    width, height = 1600, 8
     row = random.Random(seed).randbytes(width // 40)
     pixels = (b"\0" + bytes(level for level in row for _ in range(40))) * height
     chunks = [
         b"IHDR" + struct.pack(">IIB4x", width, height, 8),
-        b"IDAT" + zlib.compress(pixels),
+        # A picture gets only the versions that save half of its size.
+        b"IDAT" + zlib.compress(pixels, zlib.Z_NO_COMPRESSION),
         b"IEND",
     ]
     framed = (
@@ -126,9 +127,9 @@ class Site:
     def room(self, localpart: str) -> str:
         return f"{localpart}@rooms.{self.domain}"
 
-    @contextlib.contextmanager
-    def running(self, *init_flags: str) -> Iterator[None]:
-        self.run("init", self.domain, "--dir", str(self.directory), *init_flags)
+    def init(self, *flags: str) -> str:
+        """Writes the manifests, and returns the output of `init`."""
+        printed = self.run("init", self.domain, "--dir", str(self.directory), *flags)
         path = self.directory / "warren.yaml"
         # The data must not expire.
         text = (
@@ -144,6 +145,10 @@ class Site:
                 "  clients:\n", "  limits: {messagesPerSecond: 1000}\n  clients:\n"
             )
         )
+        return printed
+
+    @contextlib.contextmanager
+    def running(self, *new_accounts: str) -> Iterator[None]:
         flags = [
             f"--{listener}=127.0.0.1:{port}" for listener, port in self.ports.items()
         ]
@@ -178,7 +183,7 @@ class Site:
                             self.socket.exists() and self.succeeds("account", "list")
                         ),
                     )
-                    for user in USERS[self.name]:
+                    for user in new_accounts:
                         self.run("account", "add", user)
                     yield
                 finally:
@@ -212,6 +217,10 @@ class Site:
         with (self.directory / file).open("a") as manifest:
             manifest.write("  timers: {retry: 1s}\n  backlog: {maxAge: 3650d}\n")
         self.run("reload")
+
+    def manifests(self) -> str:
+        files = sorted(self.directory.glob("*.yaml"), reverse=True)
+        return "---\n".join(file.read_text() for file in files)
 
     def rooms(self) -> list[str]:
         return [
@@ -463,6 +472,8 @@ class Recording:
             for version, (status, body) in responses.items()
             if status == http.client.OK
         }
+        if name.endswith(".png") and served.keys() != queries.keys():
+            raise RuntimeError(f"{name} has only the versions {list(served)}")
         self.files[name] = {
             "path": path,
             "versions": {
@@ -529,7 +540,7 @@ class Recording:
         self.link.cut()
         noise = random.Random(name)
         backlog = [
-            f"{name} backlog {n} {noise.randbytes(200).hex()}" for n in range(BACKLOG)
+            f"{name} backlog {n} {noise.randbytes(100).hex()}" for n in range(BACKLOG)
         ]
         for text in backlog:
             self.hanna.post("ops", text)
@@ -545,7 +556,7 @@ class Recording:
         self.ship.wait_for("ops", first[-1])
         self.link.restore(10 * SLOW_BYTES_PER_SECOND)
         half = self.post_file(
-            self.hanna, "ops", "half.bin", random.Random(0).randbytes(200_000)
+            self.hanna, "ops", "half.bin", random.Random(0).randbytes(80_000)
         )
         wait("a part of half.bin", lambda: self.ship.received_bytes(half))
         second = self.overtake("second")
@@ -606,7 +617,9 @@ def record(binary: Path, store: Store, work: Path, out: Path) -> None:
         Site(binary, "ship", work, store),
     )
     link = Link(hq.ports["s2s"])
-    with hq.running("--rooms", "ops,logbook"), ship.running():
+    hq.init("--rooms", "ops,logbook")
+    ship.init()
+    with hq.running(*USERS["hq"]), ship.running(*USERS["ship"]):
         code = hq.run(
             "peer",
             "invite",
@@ -640,11 +653,7 @@ def record(binary: Path, store: Store, work: Path, out: Path) -> None:
     out.mkdir(parents=True, exist_ok=True)
     (out / "paired.json").write_text(json.dumps(expected, separators=(",", ":")) + "\n")
     for site in sites:
-        manifests = "---\n".join(
-            file.read_text()
-            for file in sorted(site.directory.glob("*.yaml"), reverse=True)
-        )
-        manifests = manifests.replace(
+        manifests = site.manifests().replace(
             site.url, f"http://127.0.0.1:{RECORDED_HTTP_PORTS[site.name]}"
         )
         (out / f"{site.name}.yaml").write_text(
