@@ -6,6 +6,7 @@ mod fixture;
 mod listeners;
 mod network;
 mod paired;
+mod people;
 mod system;
 mod upgraded;
 
@@ -15,19 +16,18 @@ use rusqlite::Connection;
 use tokio::time::sleep;
 use warren_model::{Defaults, Retention};
 use warren_store::{Options, Reader, Sqlite, SqliteReader};
+use warren_testkit::node::binary;
 
-use self::fixture::Fixture;
+use self::fixture::{Fixture, directories, is_since_0ec4aad4};
 use self::network::Network;
 use self::paired::PairedFixture;
+use self::people::PeopleFixture;
 use self::upgraded::{TEA, restore};
 use crate::common::{Node, TIMEOUT};
 
 /// Checks the SQLite fixtures of the selected releases. Several tests share this work, so that it runs in parallel.
 async fn check_releases(is_selected: impl Fn(&str) -> bool) {
-    let mut fixtures = Fixture::all("sqlite");
-    fixtures.retain(|fixture| fixture.name.split_once('/').is_some_and(|(release, _)| is_selected(release)));
-    assert!(!fixtures.is_empty());
-    upgraded::check_all(fixtures).await;
+    upgraded::check_all(Fixture::all("sqlite", is_selected)).await;
 }
 
 #[tokio::test]
@@ -46,13 +46,42 @@ async fn stores_of_e68484c4_keep_their_data_ids_and_access_rules() {
 }
 
 #[tokio::test]
+async fn stores_of_f0494a09_keep_their_data_ids_and_access_rules() {
+    check_releases(|release| release == "f0494a09").await;
+}
+
+#[tokio::test]
 async fn stores_of_later_releases_keep_their_data_ids_and_access_rules() {
-    check_releases(|release| !["83d0614", "18bf57b", "e68484c4"].contains(&release)).await;
+    check_releases(is_since_0ec4aad4).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn released_paired_stores_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
-    PairedFixture::check_all("sqlite").await
+async fn paired_stores_of_f0494a09_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
+    PairedFixture::check("f0494a09/paired-sqlite", [binary()?; 2]).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn paired_stores_of_later_releases_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
+    for name in directories("paired-sqlite", is_since_0ec4aad4) {
+        PairedFixture::check(&name, [binary()?; 2]).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn released_stores_keep_their_people_notifications_and_revocations() -> anyhow::Result<()> {
+    for name in directories("people-sqlite", is_since_0ec4aad4) {
+        PeopleFixture::restore(&name, [binary()?; 2]).await?.check().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn released_identity_rebuilds_a_hub_that_recovers_and_refuses_a_revoked_ship() -> anyhow::Result<()> {
+    for name in directories("people-sqlite", is_since_0ec4aad4) {
+        PeopleFixture::restore(&name, [binary()?; 2]).await?.check_rebuilt_hub().await?;
+    }
+    Ok(())
 }
 
 #[tokio::test]

@@ -28,26 +28,41 @@ pub fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/releases")
 }
 
+/// The directories called `kind` of the selected releases, in the form `COMMIT/KIND`. At least one must exist.
+pub fn directories(kind: &str, is_selected: impl Fn(&str) -> bool) -> Vec<String> {
+    let releases = fs::read_dir(root()).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+    let mut names: Vec<_> =
+        releases.filter(|release| is_selected(release)).map(|release| format!("{release}/{kind}")).collect();
+    names.retain(|name| root().join(name).is_dir());
+    assert!(!names.is_empty(), "no selected release has the fixture {kind}");
+    names
+}
+
+/// Whether a release is 0ec4aad4 or a later one.
+pub fn is_since_0ec4aad4(release: &str) -> bool {
+    !["83d0614", "18bf57b", "e68484c4", "f0494a09"].contains(&release)
+}
+
 impl Fixture {
     pub fn named(name: &str) -> Self {
         let expected = fs::read_to_string(root().join(name).join("expect.json")).unwrap();
         Self { name: name.to_owned(), expected: serde_json::from_str(&expected).unwrap() }
     }
 
-    /// The fixtures of all releases for `database`, which is `sqlite` or `postgres`.
-    pub fn all(database: &str) -> Vec<Self> {
+    /// The fixtures of the selected releases for `database`, which is `sqlite` or `postgres`.
+    pub fn all(database: &str, is_selected: impl Fn(&str) -> bool) -> Vec<Self> {
         let subdirectories = |dir: &Path| -> Vec<String> {
             let entries = fs::read_dir(dir).unwrap().map(Result::unwrap).filter(|entry| entry.path().is_dir());
             entries.map(|entry| entry.file_name().into_string().unwrap()).collect()
         };
         let mut all = Vec::new();
-        for release in subdirectories(&root()) {
+        for release in subdirectories(&root()).into_iter().filter(|release| is_selected(release)) {
             let mut names = subdirectories(&root().join(&release));
             names.retain(|name| name.starts_with(database));
             assert!(!names.is_empty(), "release {release} has no {database} fixture");
             all.extend(names.iter().map(|name| Self::named(&format!("{release}/{name}"))));
         }
-        assert!(!all.is_empty(), "no release has fixtures");
+        assert!(!all.is_empty(), "no selected release has fixtures");
         all
     }
 

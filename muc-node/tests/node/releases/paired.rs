@@ -27,29 +27,15 @@ pub struct PairedFixture {
     fleet: Fleet<2>,
 }
 
-fn object(value: &Value) -> &Map<String, Value> {
+pub fn object(value: &Value) -> &Map<String, Value> {
     value.as_object().unwrap()
 }
 
-fn texts(value: &Value) -> Vec<&str> {
+pub fn texts(value: &Value) -> Vec<&str> {
     value.as_array().unwrap().iter().map(text).collect()
 }
 
 impl PairedFixture {
-    /// Checks the fixtures of all releases for `database`, which is `sqlite` or `postgres`, with this build.
-    pub async fn check_all(database: &str) -> Result<()> {
-        let mut names = Vec::new();
-        for release in fs::read_dir(root())? {
-            names.push(format!("{}/paired-{database}", release?.file_name().display()));
-        }
-        names.retain(|name| root().join(name).is_dir());
-        ensure!(!names.is_empty(), "no release has paired stores on {database}");
-        for name in names {
-            Self::check(&name, [binary()?; 2]).await?;
-        }
-        Ok(())
-    }
-
     /// Checks one fixture, with the given programs as the hub and the ship.
     pub async fn check(name: &str, binaries: [&'static str; 2]) -> Result<()> {
         println!("{name} on {binaries:?}");
@@ -59,12 +45,7 @@ impl PairedFixture {
     /// Checks an SQLite fixture after `copy-store` has moved both sites to PostgreSQL.
     pub async fn check_copy(name: &str) -> Result<()> {
         let mut fixture = Self::restore(name, [binary()?; 2]).await?;
-        for site in &mut fixture.fleet.sites {
-            let original = fs::read(site.path("rooms.db"))?;
-            site.store = Server::shared().database_url()?;
-            site.ok("copy-store rooms.db").await;
-            ensure!(fs::read(site.path("rooms.db"))? == original, "the copy has changed its source");
-        }
+        copy_to_postgres(&mut fixture.fleet.sites).await?;
         fixture.run_checks().await
     }
 
@@ -86,7 +67,7 @@ impl PairedFixture {
     }
 
     async fn run_checks(&mut self) -> Result<()> {
-        self.check_logs().await.context("before the migration")?;
+        check_logs(&self.fleet.sites, &self.expected["log"]).await.context("before the migration")?;
         self.check_index()?;
         self.fleet.start().await;
         self.check_users().await?;
@@ -104,22 +85,8 @@ impl PairedFixture {
             let status = files::get(&site.url(text(&self.expected["retracted file"]))).await?.status;
             ensure!(status == 404, "{}: the retracted file has the status {status}", site.name());
         }
-        self.check_logs().await.context("after the outage")?;
+        check_logs(&self.fleet.sites, &self.expected["log"]).await.context("after the outage")?;
         self.check_index()
-    }
-
-    async fn check_logs(&self) -> Result<()> {
-        for site in &self.fleet.sites {
-            for (room, recorded) in object(&self.expected["log"][site.name()]) {
-                let log = site.log(room).await;
-                for (index, entry) in recorded.as_array().unwrap().iter().enumerate() {
-                    let found = log.get(index).unwrap_or(&Value::Null);
-                    let is_intact = object(entry).iter().all(|(field, value)| found[field] == *value);
-                    ensure!(is_intact, "{} had {entry}, and now has {found}", site.room(room));
-                }
-            }
-        }
-        Ok(())
     }
 
     fn check_index(&self) -> Result<()> {
@@ -227,6 +194,32 @@ impl PairedFixture {
         expect_text(&mut invitee, &format!("invites you to the room {room}")).await?;
         invitee.join(room, "Invitee").await.map(drop)
     }
+}
+
+/// Moves the SQLite stores of stopped sites to PostgreSQL with `copy-store`.
+pub async fn copy_to_postgres(sites: &mut [Site]) -> Result<()> {
+    for site in sites {
+        let original = fs::read(site.path("rooms.db"))?;
+        site.store = Server::shared().database_url()?;
+        site.ok("copy-store rooms.db").await;
+        ensure!(fs::read(site.path("rooms.db"))? == original, "the copy has changed its source");
+    }
+    Ok(())
+}
+
+/// Checks that each room's log starts with the entries that `logs` has for its site.
+pub async fn check_logs(sites: &[Site], logs: &Value) -> Result<()> {
+    for site in sites {
+        for (room, recorded) in object(&logs[site.name()]) {
+            let log = site.log(room).await;
+            for (index, entry) in recorded.as_array().unwrap().iter().enumerate() {
+                let found = log.get(index).unwrap_or(&Value::Null);
+                let is_intact = object(entry).iter().all(|(field, value)| found[field] == *value);
+                ensure!(is_intact, "{} had {entry}, and now has {found}", site.room(room));
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Waits until the site serves each version of a file, and compares its hash.

@@ -12,9 +12,10 @@ use warren_faults::{Client, Sites};
 use warren_testkit::node::binary;
 use warren_testkit::peers::{Site, World};
 
-use super::fixture::Fixture;
+use super::fixture::{Fixture, directories, is_since_0ec4aad4};
 use super::network::Network;
 use super::paired::PairedFixture;
+use super::people::PeopleFixture;
 use super::upgraded::{check_all, check_backlog_arrives, restore};
 use crate::common::Node;
 use crate::crowd::{Crowd, Pace};
@@ -26,18 +27,52 @@ const MESSAGE_INTERVAL: Duration = Duration::from_millis(10);
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(4);
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn released_postgres_stores_keep_their_data_ids_and_access_rules() {
-    check_all(Fixture::all("postgres")).await;
+async fn postgres_stores_before_0ec4aad4_keep_their_data_ids_and_access_rules() {
+    check_all(Fixture::all("postgres", |release| !is_since_0ec4aad4(release))).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn released_paired_postgres_stores_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
-    PairedFixture::check_all("postgres").await
+async fn postgres_stores_since_0ec4aad4_keep_their_data_ids_and_access_rules() {
+    check_all(Fixture::all("postgres", is_since_0ec4aad4)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn paired_postgres_stores_of_f0494a09_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
+    PairedFixture::check("f0494a09/paired-postgres", [binary()?; 2]).await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn paired_postgres_stores_of_later_releases_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
+    for name in directories("paired-postgres", is_since_0ec4aad4) {
+        PairedFixture::check(&name, [binary()?; 2]).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn released_postgres_stores_keep_their_people_notifications_and_revocations() -> anyhow::Result<()> {
+    for name in directories("people-postgres", is_since_0ec4aad4) {
+        PeopleFixture::restore(&name, [binary()?; 2]).await?.check().await?;
+    }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn released_identity_rebuilds_a_hub_on_postgres() -> anyhow::Result<()> {
+    for name in directories("people-postgres", is_since_0ec4aad4) {
+        PeopleFixture::restore(&name, [binary()?; 2]).await?.check_rebuilt_hub().await?;
+    }
+    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_store_keeps_the_data_and_the_transfers_of_released_stores() -> anyhow::Result<()> {
     PairedFixture::check_copy("f0494a09/paired-sqlite").await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn copy_store_keeps_the_people_notifications_and_revocations_of_released_stores() -> anyhow::Result<()> {
+    PeopleFixture::restore("0ec4aad4/people-sqlite", [binary()?; 2]).await?.check_copy().await
 }
 
 fn previous_binary() -> &'static str {

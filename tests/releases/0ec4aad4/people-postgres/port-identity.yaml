@@ -1,0 +1,6 @@
+# The identity of rooms.port.fleet.example. Whoever has this file can act as that site.
+apiVersion: v1
+kind: Secret
+metadata: {name: site-identity, namespace: "default"}
+stringData:
+  identity: warren-identity1.Chhyb29tcy5wb3J0LmZsZWV0LmV4YW1wbGUSIFwJ54NJ3AaaiQL8xNLTvhDeMj8Bz_tviL_4gYu5xifcGmQKPgoQu_qJk-rK9VNe7skHeaTiFRIgGHEDCpMth3OFlTyAtTNIG_WddV3hmlXifLtDP4BnWPsYASIGspeQhq00Ehhyb29tcy5ib2F0LmZsZWV0LmV4YW1wbGUoATgBQgQAAAAAGjoKFAoQ75jWeHJPNozevDJQSMzycCgBEhhyb29tcy5zb2xkLmZsZWV0LmV4YW1wbGUoATgBQgQAAAAA.3ee63e6d

@@ -1,0 +1,6 @@
+# The identity of rooms.port.fleet.example. Whoever has this file can act as that site.
+apiVersion: v1
+kind: Secret
+metadata: {name: site-identity, namespace: "default"}
+stringData:
+  identity: warren-identity1.Chhyb29tcy5wb3J0LmZsZWV0LmV4YW1wbGUSINytUXpNNAkljbfRAf2r0d3epte9V7GTfw1m856zUSaTGmQKPgoQjpm_G5uh0aLcQtq67QFqjxIggGjLOuPvBuCqT_C7wlhwHAspjUIcq9gKMsptSj8VH1UYASIG97mPhq00Ehhyb29tcy5ib2F0LmZsZWV0LmV4YW1wbGUoATgBQgQAAAAAGjoKFAoQ-_DxJf0MbE3ImwlKg2wsBygBEhhyb29tcy5zb2xkLmZsZWV0LmV4YW1wbGUoATgBQgQAAAAA.a4b376d7
