@@ -13,7 +13,7 @@ MINUTES ?= 5
 TREES   ?= 300
 BACKLOG ?= 100000
 MESSAGES ?= 100000
-RELEASE ?= f0494a09
+RELEASE ?= 0ec4aad4
 IP_FAMILY ?= ipv4
 FLAGS    = --profile $(PROFILE) --locked
 TARGET  := $(or $(CARGO_TARGET_DIR),target)
@@ -102,12 +102,13 @@ test-nightly:    ## Run the stages of the nightly workflow at a reduced size (as
 	@./tests/nightly $(ONLY)
 
 # The upgrade tests that do not apply to each release.
-SKIP_f0494a09 := on_18bf57b on_e68484c4::
-SKIP_e68484c4 := on_18bf57b since_f0494a09::
-SKIP_18bf57b  := on_e68484c4:: since_e68484c4:: since_f0494a09::
+SKIP_0ec4aad4 := on_18bf57b on_e68484c4:: on_f0494a09::
+SKIP_f0494a09 := on_18bf57b on_e68484c4:: since_0ec4aad4::
+SKIP_e68484c4 := on_18bf57b on_f0494a09:: since_f0494a09:: since_0ec4aad4::
+SKIP_18bf57b  := on_e68484c4:: on_f0494a09:: since_e68484c4:: since_f0494a09:: since_0ec4aad4::
 
-test-upgrade: deps ## Test a rolling upgrade from RELEASE (f0494a09, e68484c4 or 18bf57b) and federation with it; builds that commit unless WARREN_PREVIOUS_BINARY is set
-	$(if $(SKIP_$(RELEASE)),,$(error RELEASE must be f0494a09, e68484c4 or 18bf57b))
+test-upgrade: deps ## Test a rolling upgrade from RELEASE (0ec4aad4, f0494a09, e68484c4 or 18bf57b) and federation with it; builds that commit unless WARREN_PREVIOUS_BINARY is set
+	$(if $(SKIP_$(RELEASE)),,$(error RELEASE must be 0ec4aad4, f0494a09, e68484c4 or 18bf57b))
 	$(BUILD)
 	previous=$${WARREN_PREVIOUS_BINARY:-$$(./tests/build-release $(RELEASE))} && WARREN_PREVIOUS_BINARY=$$previous \
 	  $(TEST) --test node -- --ignored releases::system:: $(addprefix --skip ,$(SKIP_$(RELEASE)))

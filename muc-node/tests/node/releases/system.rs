@@ -1,6 +1,8 @@
 //! Upgrade tests that need PostgreSQL, or the previous release's `muc-node` in `WARREN_PREVIOUS_BINARY`.
 
 mod on_e68484c4;
+mod on_f0494a09;
+mod since_0ec4aad4;
 mod since_e68484c4;
 mod since_f0494a09;
 

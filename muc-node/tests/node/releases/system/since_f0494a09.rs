@@ -10,12 +10,15 @@ use super::super::paired::{PairedFixture, user};
 use super::{check_mixed_federation, previous_binary};
 use crate::common::LONG_TIMEOUT;
 use crate::pairing::survival::{conversation_with, write};
-use crate::site::{Fleet, HUB, SERVICE_FILE, Site};
-use crate::web::urgent_push;
+use crate::site::{Fleet, HUB, Site};
 
-const SHIP: usize = 1;
-const SHIP_MANIFEST: &str = "peer-ship.fleet.example.yaml";
+pub const SHIP: usize = 1;
+pub const SHIP_MANIFEST: &str = "peer-ship.fleet.example.yaml";
 const FILE_BYTES: usize = 200_000;
+/// The most keys that a handshake proves between the trusted and the current one.
+const SKIPPED_KEYS: usize = 3;
+/// The hexadecimal digits of a pin by which a hub remembers a replaced key.
+const KEY_ID_DIGITS: usize = 32;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
@@ -64,114 +67,12 @@ async fn conversation_of_the_previous_release_survives_each_upgrade_and_the_loss
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
-async fn previous_release_runs_a_room_with_a_pending_urgent_notification() -> Result<()> {
-    let mut site = Site::new("hq.example").await;
-    site.store = Server::shared().database_url()?;
-    let mut fixture = urgent_push::Fixture::start(site).await;
-    fixture.post("r0").await;
-    fixture.kill().await;
-    let site = &mut fixture.site;
-    let service = site.read(SERVICE_FILE);
-    site.use_release(previous_binary()).await;
-    site.start().await;
-    let mut alice = site.enter(&site.room("r0")).await?;
-    alice.send_groupchat(&site.room("r0"), "rolled back").await?;
-    site.expect_once("r0", &["brake failed", "rolled back"]).await;
-
-    site.binary = binary()?;
-    site.write(SERVICE_FILE, &service);
-    site.start().await;
-    // The previous release has removed the mark that makes a node load the room.
-    let _alice = site.enter(&site.room("r0")).await?;
-    fixture.expect_notification("r0").await;
-    Ok(())
-}
-
 /// Both nodes host rooms, and the link ends at the first. Each release therefore relays for the other.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
 async fn ship_federates_with_a_hub_whose_nodes_run_both_releases() -> Result<()> {
     Upgrade::start(&[previous_binary(), binary()?], binary()?).await?.check().await?;
     Upgrade::start(&[binary()?, previous_binary()], binary()?).await?.check().await
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
-async fn new_commands_pair_previous_nodes_and_the_upgraded_hub_can_be_rebuilt() -> Result<()> {
-    let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example"]).await;
-    for site in &mut fleet.sites {
-        site.use_release(previous_binary()).await;
-        site.start().await;
-        site.binary = binary()?;
-    }
-    fleet.pair(HUB, SHIP, "--rooms ops").await;
-    fleet.sites[HUB].ok("peer revoke ship.fleet.example --yes").await;
-    fleet.pair(HUB, SHIP, "--rooms ops").await;
-    let [hub, ship] = &mut fleet.sites;
-    ship.wait_until_shared().await;
-    hub.assert_fails("peer save-identity identity.yaml", "upgrade it").await;
-    hub.assert_fails("recover", "upgrade it").await;
-
-    hub.edit(SHIP_MANIFEST, "pairing:\n", "pairing:\n      deletionPolicy: Retain\n");
-    hub.start().await;
-    hub.ok("peer save-identity identity.yaml").await;
-    hub.lose_store().await;
-    hub.ok("peer restore-identity identity.yaml").await;
-    drop(ship.say("ahoy").await);
-    hub.expect_once("ops", &["ahoy"]).await;
-    hub.ok("recover").await;
-    hub.wait_for_finding("status", "rooms.ship.fleet.example: does not support recovery").await;
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
-async fn previous_hub_ignores_a_request_for_only_its_site_list() -> Result<()> {
-    let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example"]).await;
-    fleet.sites[HUB].use_release(previous_binary()).await;
-    fleet.start().await;
-    fleet.pair(HUB, SHIP, "--rooms ops").await;
-    let [hub, ship] = &fleet.sites;
-    ship.wait_until_shared().await;
-    let room = ship.room("ops");
-    let mut reader = hub.enter(&hub.room("ops")).await?;
-    let mut author = ship.enter(&room).await?;
-    for body in ["first", "second"] {
-        author.send_groupchat(&room, body).await?;
-        reader.expect_body(body).await?;
-        let reply = author.iq("get", Some(&room), "<sites xmlns='urn:warren:sites:0'/>").await?;
-        let sites = reply.children().next().context("the result is empty")?;
-        let states: Vec<_> = sites.children().filter_map(|site| site.attr("state")).collect();
-        ensure!(sites.attr("partial") == Some("true") && states == ["reachable"], "{reply:?}");
-    }
-    hub.expect_once("ops", &["first", "second"]).await;
-    Ok(())
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
-async fn previous_ship_works_beside_a_standby_and_uses_it_after_an_upgrade_and_one_field() -> Result<()> {
-    let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example", "standby.fleet.example"]).await;
-    fleet.sites[SHIP].use_release(previous_binary()).await;
-    fleet.start().await;
-    fleet.pair(HUB, SHIP, "--rooms ops").await;
-    fleet.add_standby(2).await;
-    let [hub, ship, standby] = &mut fleet.sites;
-    ship.wait_until_shared().await;
-    drop(ship.say("before").await);
-    standby.expect_once("ops", &["before"]).await;
-
-    ship.binary = binary()?;
-    ship.edit("peer-hub.yaml", "spec:\n", "spec:\n  acceptsStandby: true\n");
-    ship.start().await;
-    ship.wait_for("peers", "the hub's standby").await;
-    ship.wait_until_shared().await;
-    hub.kill().await;
-    drop(ship.say("during").await);
-    standby.expect_once("ops", &["before", "during"]).await;
-    Ok(())
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -205,6 +106,50 @@ async fn recovered_messages_survive_a_rollback_and_the_next_upgrade() -> Result<
         assert_eq!(bodies, said);
     }
     Ok(())
+}
+
+/// A ship that has rotated its key repeatedly proves the keys in between, in field 10 of `Pair`. Release f0494a09 does
+/// not know that field.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]
+async fn previous_hub_admits_a_ship_that_proves_skipped_keys() -> Result<()> {
+    let mut fleet = Fleet::new(["hq.fleet.example", "ship.fleet.example"]).await;
+    fleet.sites[HUB].use_release(previous_binary()).await;
+    fleet.start().await;
+    fleet.pair(HUB, SHIP, "--rooms ops").await;
+    fleet.sites[SHIP].wait_until_shared().await;
+    fleet.cut(HUB, SHIP);
+    fleet.sites[HUB].back_up().await;
+    let mut skipped = Vec::new();
+    for _ in 0..SKIPPED_KEYS {
+        skipped.push(rotate_key(&fleet.sites[SHIP]).await?);
+    }
+    let current = rotate_key(&fleet.sites[SHIP]).await?;
+    // The restart ensures that the next handshake knows of every rotation.
+    fleet.sites[SHIP].start().await;
+    fleet.heal(HUB, SHIP);
+    let [hub, ship] = &mut fleet.sites;
+    hub.node().wait_for_log(&current).await;
+    drop(ship.say("with the newest key").await);
+    hub.expect_once("ops", &["with the newest key"]).await;
+
+    // TLS hides the field. To show that the ship sends it, this build repeats the handshake on the hub's backup.
+    hub.binary = binary()?;
+    hub.lose_store().await;
+    hub.node().wait_for_log(&current).await;
+    let store = rusqlite::Connection::open(hub.path("rooms.db"))?;
+    let state: String = store.query_row("SELECT lower(hex(body)) FROM pairing_state", [], |row| row.get(0))?;
+    for pin in skipped {
+        ensure!(state.contains(&pin[..KEY_ID_DIGITS]), "the ship has not proved the key {pin}");
+    }
+    Ok(())
+}
+
+/// Returns the pin of the new key.
+async fn rotate_key(site: &Site) -> Result<String> {
+    let output = site.ok("peer rotate-key").await;
+    let pin = output.split([' ', '.']).find(|word| word.len() == 64);
+    pin.map(str::to_owned).with_context(|| format!("no pin in {output}"))
 }
 
 /// A hub and a ship that `init` and `peer` have set up. The hub has the rooms `ops`, `news` and `logbook`, and offers
