@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use warren_cluster::{Cluster, run_longer};
 
 use super::{
-    CHART, REPOSITORY, SERVER, SITE, STANDALONE, find, objects,
+    CHART, DIRECT, REPOSITORY, SERVER, SITE, STANDALONE, find, objects,
     release::{Releases, scenario},
 };
 
@@ -40,6 +40,28 @@ fn upgrades_from_the_last_release_keep_the_secrets() {
         assert_eq!(database["metadata"]["generation"], 1, "the upgrade restarted the database");
         releases.helm(&["uninstall", "chat"]).await?;
         assert_eq!(releases.secrets().await?, expected);
+        Ok(())
+    });
+}
+
+#[test]
+fn upgrades_from_the_last_release_0ec4aad4_keep_the_accounts_and_the_database() {
+    scenario(async |cluster| {
+        let releases = Releases::new(cluster).await?;
+        let chart = format!("{REPOSITORY}/tests/releases/0ec4aad4/charts/warren-site-0.3.0.tgz");
+        releases.helm(&["install", "chat", &chart, REGISTRY, "--set", DIRECT]).await?;
+        let before = releases.secrets().await?;
+        ensure!(before["chat-clients"].is_object() && before["chat-database"]["uri"].is_string(), "{before}");
+        for step in [&["upgrade", "chat", SITE, "--reset-then-reuse-values"][..], &["rollback", "chat"]] {
+            releases.helm(step).await?;
+            assert_eq!(releases.secrets().await?, before, "{step:?}");
+            let all = releases.list("statefulsets,mucs").await?;
+            ensure!(all["MucService chat"]["spec"]["clients"].is_object(), "{step:?}");
+            assert_eq!(
+                all["StatefulSet chat-database"]["metadata"]["generation"], 1,
+                "{step:?} restarted the database"
+            );
+        }
         Ok(())
     });
 }
