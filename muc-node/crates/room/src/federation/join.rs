@@ -4,6 +4,7 @@
 //! [`JoinSender`] only sends. The part owns the state of a failover, the announcements and the precedence of each sync.
 //!
 //! A sync begins when the state machine of a [`Peering`](warren_federation::peering::Peering) returns `Action::Join`.
+//! An upstream room cannot join, so it asks for a join with [`Joins::send_resync_request`].
 //! [`Joins::send_join_to_peer`] sends the join, and [`Joins::handle_peer_join`] answers it on the other site. Both
 //! rooms ask [`Positions`](super::repair::Positions) after which entry to resend.
 //!

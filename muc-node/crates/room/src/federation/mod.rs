@@ -12,8 +12,8 @@
 //! A *Warren* peer supports the protocol extensions, and a *plain* peer implements only XEP-0289. "Listing N" refers to
 //! the examples of that XEP.
 //!
-//! Each folder is a *part* that answers one question. Its submodules and its state are private to it. What needs no
-//! room is in the crate [`warren_federation`].
+//! Each folder except `dispatch` is a *part* that answers one question. Its submodules and its state are private to it.
+//! What needs no room is in the crate [`warren_federation`].
 //!
 //! - `join`: With which rooms is this one joined, and when does it sync?
 //! - `sequence`: What does the room send next, and does it admit this message?

@@ -1,12 +1,12 @@
 //! After which log position does a sync start, and which messages will never arrive?
 //!
-//! [`Positions`] chooses the position, and only reads. [`Repair`] borrows the whole room in order to post notices about
-//! gaps, and [`RepairSender`] reports gaps to peers. The part owns the room's [`Lineage`] and its [`Continuity`]. It
-//! resends nothing itself: [`sequence`](super::sequence) does that in a sync, and [`recovery`](super::recovery) fetches
-//! what no sync supplies.
+//! [`Positions`] chooses the position, and only reads. After a move to the standby, [`Repair::position_for_standby`]
+//! takes precedence. [`Repair`] borrows the whole room in order to post notices about gaps, and [`RepairSender`]
+//! reports gaps to peers. The part owns the room's [`Lineage`] and its [`Continuity`]. It resends nothing itself:
+//! [`sequence`](super::sequence) does that in a sync, and [`recovery`](super::recovery) fetches what no sync supplies.
 //!
 //! - `position`: where a sync starts
-//! - `standby`: what the sync omits after a move between the hub and its standby
+//! - `standby`: where the sync starts, and what it omits, after a move between the hub and its standby
 //! - `lineage`: what the room remembers about its own log, and since when each site may read it
 //! - `continuity`: whether the room lacks messages after a failover or a loss of data
 //! - `gap_notices`: tells the occupants and the other sites about missing messages

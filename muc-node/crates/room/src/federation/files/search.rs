@@ -1,4 +1,5 @@
-//! Runs the rounds of the search for a file. [`Suppliers::supplier_of`] chooses the peer to ask, and judges each round.
+//! Runs the rounds of the search for a file. [`Suppliers::next_round`] judges each round. `fetch` asks the peer that
+//! [`Suppliers::supplier_of`] chooses.
 
 use jid::BareJid;
 use warren_federation::files::{NextRound, Suppliers, TransferFailure};

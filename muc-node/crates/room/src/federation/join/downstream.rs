@@ -114,7 +114,8 @@ impl Joins<'_> {
     }
 
     /// Handles `<resumed/>`, which starts the upstream room's response to this room's join. The rest of the response
-    /// consists of the upstream room's occupants, the missed messages and finally the subject.
+    /// consists of the upstream room's occupants, the missed messages and finally the subject. Also chooses the
+    /// position after which this room resends its own log.
     pub(in crate::federation) fn handle_resumed(&mut self, peer: &BareJid, resumed: &Resumed, fmuc: &Fmuc) {
         if !self.room.federation.is_other_sync(peer, fmuc) {
             self.room.federation.outages.on_join_response(peer, self.now);

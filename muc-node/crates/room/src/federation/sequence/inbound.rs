@@ -1,4 +1,5 @@
-//! Receives a peer's messages. They are accepted in order, and only from users that the peer is allowed to speak for.
+//! Checks the order of a peer's messages, and passes them to `ingest`. It also checks, for `ingest`, that the peer may
+//! speak for their authors.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Appends a peer's message to the room log, once, and publishes it.
+//! Admits or refuses a peer's message. An admitted message is logged once, and published. `inbound` checks its author.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -74,7 +74,8 @@ struct Author<'a> {
 }
 
 impl Sequence<'_> {
-    /// Appends a peer's message or subject to the room log and publishes it, unless it is a duplicate.
+    /// Logs and publishes a peer's message or subject. Drops a duplicate. Refuses a message that was erased or
+    /// moderated before it arrived, or whose author may not send to this room.
     pub(super) fn ingest_peer_message(
         &mut self,
         peer: &BareJid,
