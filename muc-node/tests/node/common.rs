@@ -26,6 +26,13 @@ pub const BOB: &str = "bob@wonderland.lit/laptop";
 pub const TIMEOUT: Duration = Duration::from_secs(20);
 /// For events that wait for a node's timers, such as a reconnection or a pass of retention, on a busy machine.
 pub const LONG_TIMEOUT: Duration = Duration::from_mins(2);
+/// The default lease. A node gives its membership statements a third of its lease, which a busy machine can exceed if
+/// the lease is shorter.
+pub const DEFAULT_TTL: Duration = Duration::from_secs(6);
+/// With this lease, a node that exits without a handover is taken over after 12 s at the earliest.
+pub const HANDOVER_TTL: Duration = Duration::from_mins(1);
+/// A handover takes a fraction of a second on an idle machine.
+pub const MAX_HANDOVER_TIME: Duration = Duration::from_secs(10);
 const MIN_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 

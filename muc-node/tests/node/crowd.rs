@@ -16,12 +16,8 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_testkit::node::binary;
 
-use crate::common::{ALICE, BOB, ComponentSite, Node, SECRET, TIMEOUT, get, groupchat, run};
+use crate::common::{ALICE, BOB, ComponentSite, DEFAULT_TTL, HANDOVER_TTL, Node, SECRET, TIMEOUT, get, groupchat, run};
 
-/// The lease duration. If a node sends no heartbeat for this long, another node takes over its rooms.
-pub const TTL: Duration = Duration::from_secs(1);
-/// Lets only one [`Crowd`] run at a time, because the tests that use it assert latencies.
-static EXCLUSIVE: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 /// The total number of shards (groups of rooms) that the nodes divide among themselves.
 const SHARDS: usize = 4096;
 
@@ -104,11 +100,11 @@ pub enum Pace {
 pub struct Crowd {
     site: ComponentSite,
     url: String,
+    ttl: Duration,
     observations: Arc<Mutex<Observations>>,
     pace: Arc<Mutex<Pace>>,
     server: JoinHandle<()>,
     _postgres: Server,
-    _exclusive: tokio::sync::MutexGuard<'static, ()>,
 }
 
 impl Drop for Crowd {
@@ -118,21 +114,25 @@ impl Drop for Crowd {
 }
 
 impl Crowd {
-    /// Starts the store, the mock server and a node named `first`, and joins Alice and Bob to each room.
+    /// Starts the store, the mock server and a node named `first`, and joins Alice and Bob to each room. The nodes
+    /// have the lease [`HANDOVER_TTL`].
     pub async fn start(rooms: usize, first: &str) -> (Self, Node) {
-        Self::start_with(binary().unwrap(), rooms, first).await
+        Self::launch(binary().unwrap(), HANDOVER_TTL, rooms, first).await
     }
 
-    /// Like [`Self::start`], with a specific binary for the first node.
+    /// Like [`Self::start`], with a specific binary for the first node, and the default lease.
     pub async fn start_with(binary: &'static str, rooms: usize, first: &str) -> (Self, Node) {
-        let exclusive = EXCLUSIVE.lock().await;
+        Self::launch(binary, DEFAULT_TTL, rooms, first).await
+    }
+
+    async fn launch(binary: &'static str, ttl: Duration, rooms: usize, first: &str) -> (Self, Node) {
         let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap();
         let postgres = postgres.unwrap_or_else(|error| panic!("{error:#}"));
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let site = ComponentSite::for_acceptor(&acceptor);
         site.declare_rooms(rooms, "");
         let url = postgres.database_url().unwrap();
-        let first = serve(binary, &site, &url, first);
+        let first = serve(binary, &site, &url, ttl, first);
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         for (user, nick) in [(ALICE, "Alice"), (BOB, "Bob")] {
             for n in 0..rooms {
@@ -157,7 +157,7 @@ impl Crowd {
             Observations { rooms: (0..rooms).map(|_| RoomTraffic::default()).collect(), ..Observations::default() };
         let (observations, pace) = (Arc::new(Mutex::new(observations)), Arc::new(Mutex::new(Pace::Silent)));
         let server = tokio::spawn(run_server(acceptor, link, observations.clone(), pace.clone()));
-        (Self { site, url, observations, pace, server, _postgres: postgres, _exclusive: exclusive }, first)
+        (Self { site, url, ttl, observations, pace, server, _postgres: postgres }, first)
     }
 
     /// Starts another node.
@@ -167,7 +167,7 @@ impl Crowd {
 
     /// Starts another node with a specific binary.
     pub fn serve_with(&self, binary: &'static str, name: &str) -> Node {
-        serve(binary, &self.site, &self.url, name)
+        serve(binary, &self.site, &self.url, self.ttl, name)
     }
 
     /// Changes the message rate.
@@ -272,11 +272,12 @@ async fn owned_shards(node: &Node) -> usize {
     line.expect("warren_shards_owned").trim().parse().unwrap()
 }
 
-fn serve(binary: &'static str, site: &ComponentSite, url: &str, name: &str) -> Node {
+fn serve(binary: &'static str, site: &ComponentSite, url: &str, ttl: Duration, name: &str) -> Node {
     let mut args = site.args();
     let store = args.iter().position(|arg| arg == "--store").unwrap();
     url.clone_into(&mut args[store + 1]);
-    args.extend(["--name", name, "--ttl", "1s", "--reconnect-max", "100ms"].map(str::to_owned));
+    let ttl = format!("{}s", ttl.as_secs());
+    args.extend(["--name", name, "--ttl", &ttl, "--reconnect-max", "100ms"].map(str::to_owned));
     args.extend(["--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
     if let Ok(filter) = std::env::var("NODE_LOG") {
         // For local debugging. `--log` goes before the subcommand.

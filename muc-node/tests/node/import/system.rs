@@ -221,7 +221,7 @@ async fn rooms_are_imported_exported_and_erased_on_postgresql() {
     let mut args = site.args();
     let store = args.iter().position(|arg| arg == "--store").unwrap();
     args[store + 1].clone_from(&url);
-    args.extend(["--name", "one", "--ttl", "1s", "--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
+    args.extend(["--name", "one", "--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
     import_export_and_erase(&site, &url, &args, &acceptor).await;
 
     crate::commands::restore::check_incomplete_restore_is_completed(&url, site.dir.path()).await;

@@ -4,7 +4,8 @@ use std::time::{Duration, Instant};
 
 use tokio::time::sleep;
 
-use crate::crowd::{Crowd, Pace, TTL};
+use crate::common::MAX_HANDOVER_TIME;
+use crate::crowd::{Crowd, Pace};
 
 const ROOMS: usize = 100;
 /// The interval between messages across all rooms: 250 messages per second.
@@ -50,7 +51,7 @@ async fn rolling_restart_under_load_loses_no_message() {
     assert!(!reconnects.is_empty(), "the first node was the owner");
     for (ended, reconnected) in reconnects {
         warren_testkit::figure!("the link was down for {:?}", reconnected - ended);
-        assert!(reconnected - ended < TTL, "the handover took as long as a lease expiry");
+        assert!(reconnected - ended < MAX_HANDOVER_TIME, "the rooms were not handed over");
     }
     let (sent, received) = {
         let record = crowd.observations();

@@ -15,9 +15,14 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_tls::{ClientSide, ServerSide};
 
-use crate::common::{ALICE, BOB, ComponentSite, Node, ROOM, SECRET, TIMEOUT, groupchat, manifest, run};
+use crate::common::{
+    ALICE, BOB, ComponentSite, DEFAULT_TTL, HANDOVER_TTL, MAX_HANDOVER_TIME, Node, ROOM, SECRET, TIMEOUT, groupchat,
+    manifest, run,
+};
 
-const TTL: Duration = Duration::from_secs(1);
+/// With this lease, a node that refuses connections is taken over after 4 s, and a silent one after at least 16 s.
+const LONG_TTL: Duration = Duration::from_secs(20);
+const MAX_EARLY_TAKEOVER_TIME: Duration = Duration::from_secs(15);
 
 /// Starts a dedicated PostgreSQL server, because some tests freeze it.
 async fn postgres() -> Server {
@@ -29,25 +34,23 @@ struct SharedSite {
     acceptor: Acceptor,
     site: ComponentSite,
     url: String,
+    ttl: Duration,
 }
 
 impl SharedSite {
-    async fn new(postgres: &Server) -> Self {
+    async fn new(postgres: &Server, ttl: Duration) -> Self {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let site = ComponentSite::for_acceptor(&acceptor);
         let url = postgres.database_url().unwrap();
-        Self { acceptor, site, url }
+        Self { acceptor, site, url, ttl }
     }
 
     fn serve(&self, name: &str) -> Node {
-        self.serve_with_ttl(name, "1s")
-    }
-
-    fn serve_with_ttl(&self, name: &str, ttl: &str) -> Node {
+        let ttl = format!("{}s", self.ttl.as_secs());
         let mut args = self.site.args();
         let store = args.iter().position(|arg| arg == "--store").unwrap();
         args[store + 1].clone_from(&self.url);
-        args.extend(["--name", name, "--ttl", ttl, "--reconnect-max", "100ms"].map(str::to_owned));
+        args.extend(["--name", name, "--ttl", &ttl, "--reconnect-max", "100ms"].map(str::to_owned));
         args.extend(["--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
         Node::start(&args)
     }
@@ -59,7 +62,9 @@ impl SharedSite {
         link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
         link.join(BOB, &format!("{ROOM}/Bob"), TIMEOUT).await.unwrap();
         let second = self.serve("second");
-        second.wait_for_log("mesh session established").await;
+        for node in [&first, &second] {
+            node.wait_for_log("mesh session established").await;
+        }
         (first, second, link)
     }
 
@@ -100,7 +105,7 @@ async fn assert_no_leaves(link: &mut Link) {
 #[tokio::test]
 async fn reloading_the_standby_moves_the_link_to_a_new_server() {
     let postgres = postgres().await;
-    let shared = SharedSite::new(&postgres).await;
+    let shared = SharedSite::new(&postgres, DEFAULT_TTL).await;
     let (_first, second, _link) = shared.start_pair().await;
     let next = Acceptor::bind("cake").await.unwrap();
     shared.site.write_manifest("site.yaml", &manifest(next.addr().unwrap()).replace(SECRET, "cake"));
@@ -114,7 +119,7 @@ async fn reloading_the_standby_moves_the_link_to_a_new_server() {
 #[tokio::test]
 async fn node_of_another_service_exits_without_changing_the_store() {
     let postgres = postgres().await;
-    let shared = SharedSite::new(&postgres).await;
+    let shared = SharedSite::new(&postgres, DEFAULT_TTL).await;
     let first = shared.serve("first");
     let mut link = shared.accept_link().await;
     for (user, nick) in [(ALICE, "Alice"), (BOB, "Bob")] {
@@ -129,7 +134,7 @@ async fn node_of_another_service_exits_without_changing_the_store() {
     let manifests = site.manifests().display().to_string();
     for source in [["--manifests", &manifests], ["--domain", "other.wonderland.lit"]] {
         let control = ["--control", "127.0.0.1:0", "--control-plaintext"];
-        let mut args = vec!["serve", "--store", &shared.url, "--admin", "off", "--name", "first", "--ttl", "1s"];
+        let mut args = vec!["serve", "--store", &shared.url, "--admin", "off", "--name", "first"];
         args.extend(["--mesh", "127.0.0.1:0", "--mesh-plaintext"]);
         args.extend(source);
         args.extend(control.into_iter().filter(|_| source[0] == "--domain"));
@@ -147,7 +152,7 @@ async fn node_of_another_service_exits_without_changing_the_store() {
 #[tokio::test]
 async fn killed_node_is_taken_over_without_leaves_or_losses() {
     let postgres = postgres().await;
-    let shared = SharedSite::new(&postgres).await;
+    let shared = SharedSite::new(&postgres, LONG_TTL).await;
     let (mut first, mut second, mut link) = shared.start_pair().await;
     assert_delivered(&mut link, "m0").await;
     let mut expected = vec!["m0".to_owned()];
@@ -163,7 +168,7 @@ async fn killed_node_is_taken_over_without_leaves_or_losses() {
         let mut next = shared.accept_link().await;
         let gap = killed.elapsed();
         println!("kill {round}: another node has the link after {gap:?}");
-        assert!(gap < TTL + Duration::from_secs(2), "{gap:?}");
+        assert!(gap < MAX_EARLY_TAKEOVER_TIME, "the takeover took {gap:?}:\n{}", second.log());
         // Collect all reflections that reached the server before the connection ended. Each of those messages must be
         // in the room log.
         let prefix = format!("r{round}-");
@@ -203,25 +208,25 @@ async fn killed_node_is_taken_over_without_leaves_or_losses() {
 #[tokio::test]
 async fn newly_started_node_does_not_delay_a_takeover() {
     let postgres = postgres().await;
-    let shared = SharedSite::new(&postgres).await;
-    let first = shared.serve_with_ttl("first", "12s");
+    let shared = SharedSite::new(&postgres, LONG_TTL).await;
+    let first = shared.serve("first");
     let _link = shared.accept_link().await;
-    let second = shared.serve_with_ttl("second", "12s");
+    let second = shared.serve("second");
     second.wait_for_log("mesh session established").await;
     second.signal("STOP");
     first.kill().await;
-    let third = shared.serve_with_ttl("third", "12s");
+    let third = shared.serve("third");
     third.wait_for_log("node refuses mesh connections").await;
     second.signal("CONT");
     let start = Instant::now();
     shared.accept_link().await;
-    assert!(start.elapsed() < Duration::from_secs(8), "the takeover took {:?}:\n{}", start.elapsed(), second.log());
+    assert!(start.elapsed() < MAX_EARLY_TAKEOVER_TIME, "the takeover took {:?}:\n{}", start.elapsed(), second.log());
 }
 
 #[tokio::test]
 async fn sigterm_hands_over_before_the_lease_expires() {
     let postgres = postgres().await;
-    let shared = SharedSite::new(&postgres).await;
+    let shared = SharedSite::new(&postgres, HANDOVER_TTL).await;
     let (mut first, second, mut link) = shared.start_pair().await;
     assert_delivered(&mut link, "m1").await;
     link.inbox().take();
@@ -232,7 +237,7 @@ async fn sigterm_hands_over_before_the_lease_expires() {
     assert!(first.wait_for_exit().await.success(), "{}", first.log());
     let mut link = shared.accept_link().await;
     println!("SIGTERM: another node connected {:?} after the old connection ended", stopped.elapsed());
-    assert!(stopped.elapsed() < TTL, "the handover took as long as a lease expiry:\n{}", second.log());
+    assert!(stopped.elapsed() < MAX_HANDOVER_TIME, "the rooms were not handed over:\n{}", second.log());
     assert_delivered(&mut link, "m2").await;
     assert_no_leaves(&mut link).await;
     assert_eq!(shared.log().await, ["m1", "m2"]);
@@ -241,7 +246,7 @@ async fn sigterm_hands_over_before_the_lease_expires() {
 #[tokio::test]
 async fn frozen_node_is_fenced_and_exits_when_resumed() {
     let postgres = postgres().await;
-    let shared = SharedSite::new(&postgres).await;
+    let shared = SharedSite::new(&postgres, DEFAULT_TTL).await;
     let (mut first, mut second, mut link) = shared.start_pair().await;
     for round in 1..=5 {
         assert_delivered(&mut link, &format!("before-{round}")).await;
@@ -266,7 +271,6 @@ async fn frozen_node_is_fenced_and_exits_when_resumed() {
             assert!(id.is_none_or(|id| log.iter().any(|logged| logged == id)), "{id:?} is not in the log: {log:?}");
         }
         drop(link);
-        sleep((2 * TTL).saturating_sub(frozen.elapsed())).await;
         first.signal("CONT");
         let status = first.wait_for_exit().await;
         assert_eq!(status.code(), Some(1), "{}", first.log());
@@ -287,11 +291,11 @@ async fn frozen_node_is_fenced_and_exits_when_resumed() {
 #[tokio::test]
 async fn database_outage_delays_messages_without_a_takeover() {
     let postgres = postgres().await;
-    let shared = SharedSite::new(&postgres).await;
+    let shared = SharedSite::new(&postgres, DEFAULT_TTL).await;
     let (first, second, mut link) = shared.start_pair().await;
     assert_delivered(&mut link, "m1").await;
     postgres.freeze(true).unwrap();
-    sleep(3 * TTL).await;
+    sleep(DEFAULT_TTL * 3 / 2).await;
     // A self-ping (XEP-0410) needs no store. It gets a response during the outage, unless the room is waiting for a
     // commit.
     link.send(format!("<iq type='get' from='{ALICE}' to='{ROOM}/Alice' id='self'><ping xmlns='urn:xmpp:ping'/></iq>"))
@@ -300,10 +304,11 @@ async fn database_outage_delays_messages_without_a_takeover() {
     let response = link.expect("the self-ping response", TIMEOUT, |s| s.attr("id") == Some("self")).await.unwrap();
     assert_eq!(response.attr("type"), Some("result"), "{}", String::from(&response));
     link.send(groupchat(ALICE, ROOM, "m2", "when it is back")).await.unwrap();
-    sleep(TTL).await;
+    sleep(Duration::from_secs(1)).await;
     postgres.freeze(false).unwrap();
     link.expect("the delayed message", TIMEOUT, message(BOB, "m2")).await.unwrap();
-    sleep(3 * TTL).await;
+    // A node fences another only after its own heartbeats have succeeded for a whole lease.
+    sleep(DEFAULT_TTL * 3 / 2).await;
     assert_delivered(&mut link, "m3").await;
     assert_no_leaves(&mut link).await;
     for node in [&first, &second] {
@@ -338,8 +343,8 @@ async fn shared_store_requires_name_and_mesh_flags() {
 #[tokio::test]
 async fn malformed_forwarded_stanza_is_dropped_and_acknowledged() {
     let postgres = postgres().await;
-    let shared = SharedSite::new(&postgres).await;
-    let owner = shared.serve_with_ttl("owner", "30s");
+    let shared = SharedSite::new(&postgres, LONG_TTL).await;
+    let owner = shared.serve("owner");
     let _link = shared.acceptor.accept(TIMEOUT).await.unwrap();
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let (me, addr, url) = (Incarnation(1), listener.local_addr().unwrap(), shared.url.clone());

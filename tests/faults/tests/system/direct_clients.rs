@@ -177,7 +177,7 @@ async fn share_a_room(s2s: bool) -> Result<()> {
     let mut nodes = Vec::new();
     for (name, port) in NODES.iter().zip(&client_ports) {
         let config = Node::config(&world, Site::Wonderland)?.replace("homeDomains: [wonderland.lit]", &clients);
-        let config = config.with("accounts.yaml", secret.clone()).shared_store(&url, name, "2s").client_port(port);
+        let config = config.with("accounts.yaml", secret.clone()).shared_store(&url, name, "6s").client_port(port);
         nodes.push(if nodes.is_empty() || !s2s { config } else { config.s2s_port(&s2s_port) }.start().await?);
     }
     if let Some(first) = world.node_s2s(Site::Wonderland) {
