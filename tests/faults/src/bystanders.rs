@@ -2,12 +2,11 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet},
-    sync::{Mutex, PoisonError},
     time::Duration,
 };
 
 use anyhow::{Context, Result, ensure};
-use tokio::time::{Instant, interval, sleep};
+use tokio::time::{interval, sleep};
 use warren_testkit::{
     node::{Config, Node},
     peers::{Site, World, world::PASSWORD},
@@ -23,16 +22,14 @@ const USERS_PER_ROOM: usize = 3;
 /// The interval between two messages. The users take turns to send.
 const MESSAGE_INTERVAL: Duration = Duration::from_millis(20);
 
-/// How long the latency is measured before the attack.
-const BASELINE_DURATION: Duration = Duration::from_secs(2);
-
-/// How long the measurement continues after the attack, to include its delayed effects.
+/// How long the users keep chatting after the attack, to include its delayed effects.
 const COOLDOWN: Duration = Duration::from_millis(1_500);
 
-/// A latency up to these values always passes, however low the latency was before the attack. On a busy machine, merely
-/// waking the processes involved can take 8 ms. The 250 ms allow for messages that wait while Prosody delivers a large
-/// message to many clients.
-const LATENCY_FLOOR: Latency = Latency { median: Duration::from_millis(8), p90: Duration::from_millis(250) };
+/// The CPU time that the node may use during an attack. Unlike a latency, it does not grow on a busy machine.
+const MAX_CPU_TIME: Duration = Duration::from_secs(3);
+
+/// The further CPU time for each of the users' messages. They send more if the attack takes longer.
+const CPU_TIME_PER_MESSAGE: Duration = Duration::from_millis(1);
 
 /// The service `rooms.wonderland.lit`, with Prosody users chatting in some of its rooms.
 #[derive(Debug)]
@@ -42,52 +39,6 @@ pub struct Bystanders {
     pub node: Node,
     /// The XMPP servers and the network between them.
     pub world: World,
-}
-
-/// The time from sending a message until another occupant receives it.
-#[derive(Clone, Copy, Debug)]
-pub struct Latency {
-    median: Duration,
-    /// The 90th percentile.
-    p90: Duration,
-}
-
-impl Latency {
-    /// Computes the percentiles from one sample per delivery.
-    ///
-    /// # Errors
-    /// Fails if `samples` is empty.
-    pub fn from_samples(mut samples: Vec<Duration>) -> Result<Self> {
-        samples.sort();
-        let percentile =
-            |tenths: usize| samples.get(samples.len() * tenths / 10).copied().context("no latency samples");
-        Ok(Self { median: percentile(5)?, p90: percentile(9)? })
-    }
-
-    /// Checks that `self`, the latency under attack, is at most twice `baseline`, the latency before the attack. Very
-    /// small latencies always pass.
-    ///
-    /// # Errors
-    /// Fails if the median or the 90th percentile is higher.
-    pub fn check_against(self, baseline: Self) -> Result<()> {
-        warren_testkit::figure!("baseline latency {baseline:.1?}, under attack {self:.1?}");
-        ensure!(
-            self.median <= LATENCY_FLOOR.median.max(2 * baseline.median)
-                && self.p90 <= LATENCY_FLOOR.p90.max(2 * baseline.p90),
-            "the bystanders' latency rose from {baseline:.1?} to {self:.1?} under attack"
-        );
-        Ok(())
-    }
-}
-
-/// Like [`crate::run`], but runs one test at a time, because these tests measure latency.
-///
-/// # Panics
-/// Panics if the test fails or times out.
-pub fn run(test: impl Future<Output = Result<()>>) {
-    static SERIAL: Mutex<()> = Mutex::new(());
-    let _guard = SERIAL.lock().unwrap_or_else(PoisonError::into_inner);
-    crate::run(test);
 }
 
 impl Bystanders {
@@ -105,7 +56,9 @@ impl Bystanders {
     /// Fails if the node does not start or a join fails.
     pub async fn start_in(world: World, configure: impl FnOnce(Config) -> Config) -> Result<Self> {
         let rooms = (0..ROOMS).map(|n| room_manifest(&format!("r{n}"), "")).collect::<String>();
-        let node = configure(Node::config(&world, Site::Wonderland)?.with("calm.yaml", rooms)).start().await?;
+        // With the example's short timer, the node would mistake a busy Prosody for a failed one, and resend messages.
+        let config = Node::config(&world, Site::Wonderland)?.replace("suspectAfter: 4s", "suspectAfter: 35s");
+        let node = configure(config.with("calm.yaml", rooms)).start().await?;
         let mut clients = Vec::new();
         for n in 0..ROOMS * USERS_PER_ROOM {
             let name = format!("calm{n}");
@@ -127,25 +80,29 @@ impl Bystanders {
 
     /// Runs `attack` while the users chat, and checks that it does not affect them.
     ///
-    /// Every groupchat and private message must arrive exactly once, and about as fast as before the attack. No user
-    /// may be removed or receive an error, and the component connection must stay up.
+    /// Every groupchat and private message must arrive exactly once. No user may be removed or receive an error, the
+    /// component connection must stay up, and the attack may cost the node little CPU time.
     ///
     /// # Errors
     /// Fails if the users are affected, or if `attack` itself fails.
     pub async fn check_unaffected_by(&self, attack: impl Future<Output = Result<()>>) -> Result<()> {
-        let baseline = self.measure_during("calm", sleep(BASELINE_DURATION)).await?;
+        let cpu_before = self.node.cpu_time()?;
         let mut outcome = Ok(());
         let attack = async {
             outcome = attack.await;
             sleep(COOLDOWN).await;
         };
-        let attacked = self.measure_during("attacked", attack).await.with_context(|| self.node.report())?;
+        let messages = self.chat_during(attack).await.with_context(|| self.node.report())?;
         outcome.context("the attack could not be carried out")?;
         if self.world.node_s2s(Site::Wonderland).is_none() {
             let connects = self.metric("warren_link_connects_total").await?;
             ensure!(connects == 1, "the component connected {connects} times\n{}", self.node.report());
         }
-        attacked.check_against(baseline)
+        let cpu = self.node.cpu_time()?.saturating_sub(cpu_before);
+        warren_testkit::figure!("the node's CPU time during the attack: {cpu:.2?}, with {messages} messages");
+        let limit = MAX_CPU_TIME + CPU_TIME_PER_MESSAGE * u32::try_from(messages)?;
+        ensure!(cpu <= limit, "the attack cost the node {cpu:.1?} of CPU time");
+        Ok(())
     }
 
     /// Returns the value of one of the node's metrics, which may lag by up to a second.
@@ -156,9 +113,9 @@ impl Bystanders {
         self.node.metric(name).await
     }
 
-    /// Sends messages from each user in turn until `task` completes, then verifies every delivery.
-    async fn measure_during(&self, phase: &str, task: impl Future<Output = ()>) -> Result<Latency> {
-        let mut sent: Vec<(String, usize, Instant)> = Vec::new();
+    /// Sends messages from each user in turn until `task` completes, then verifies every delivery. Returns their number.
+    async fn chat_during(&self, task: impl Future<Output = ()>) -> Result<usize> {
+        let mut sent: Vec<(String, usize)> = Vec::new();
         let mut ticker = interval(MESSAGE_INTERVAL);
         tokio::pin!(task);
         loop {
@@ -166,7 +123,7 @@ impl Bystanders {
                 () = &mut task => break,
                 _ = ticker.tick() => {
                     let (number, sender) = (sent.len(), sent.len() % self.clients.len());
-                    let body = format!("{phase}-{number:05}");
+                    let body = format!("calm-{number:05}");
                     // All users send a groupchat message in one round. In the next round, each sends a private message
                     // to another user in the same room.
                     if (number / self.clients.len()).is_multiple_of(2) {
@@ -178,13 +135,12 @@ impl Bystanders {
                              <x xmlns='http://jabber.org/protocol/muc#user'/></message>"
                         ));
                     }
-                    sent.push((body, sender, Instant::now()));
+                    sent.push((body, sender));
                 }
             }
         }
-        let mut samples = Vec::new();
         for (index, client) in self.clients.iter().enumerate() {
-            let is_recipient = |(number, (_, sender, _)): &(usize, &(String, usize, Instant))| {
+            let is_recipient = |(number, (_, sender)): &(usize, &(String, usize))| {
                 let private = !(number / self.clients.len()).is_multiple_of(2);
                 *sender != index
                     && if private { neighbour(*sender) == index } else { room_of(*sender) == room_of(index) }
@@ -195,23 +151,22 @@ impl Bystanders {
             // because the loop below reports which message is missing.
             let has_all = |record: &Record| {
                 let received: BTreeSet<&str> = record.received.iter().map(|message| message.body.as_str()).collect();
-                expected.iter().all(|(body, _, _)| received.contains(body.as_str()))
+                expected.iter().all(|(body, _)| received.contains(body.as_str()))
             };
             client.wait_until("complete set of messages", STEP_TIMEOUT, has_all).await.ok();
             let record = client.record();
-            let mut received: BTreeMap<&str, Vec<Instant>> = BTreeMap::new();
-            record.received.iter().for_each(|message| received.entry(&message.body).or_default().push(message.at));
-            for (body, sender, at) in expected {
-                let copies = received.get(body.as_str()).map_or(0, Vec::len);
+            let mut received: BTreeMap<&str, usize> = BTreeMap::new();
+            record.received.iter().for_each(|message| *received.entry(&message.body).or_default() += 1);
+            for (body, sender) in expected {
+                let copies = received.get(body.as_str()).copied().unwrap_or_default();
                 let sender = &self.clients[*sender].name;
                 ensure!(copies == 1, "{} received {body} from {sender} {copies} times", client.name);
-                samples.extend(received[body.as_str()].iter().map(|received| received.saturating_duration_since(*at)));
             }
             ensure!(record.leaves.is_empty(), "{} saw connected users leave: {:?}", client.name, record.leaves);
             ensure!(record.bounced.is_empty(), "{} received errors: {:?}", client.name, record.bounced);
             ensure!(record.rejoins == 0, "{} had to rejoin: {:?}", client.name, record.ping_results);
         }
-        Latency::from_samples(samples)
+        Ok(sent.len())
     }
 }
 

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tokio::time::{Instant, sleep};
-use warren_faults::{Client, Sites, bystanders::Latency, run};
+use warren_faults::{Client, Sites, run};
+use warren_testkit::node::{Config, Node};
 use warren_testkit::peers::{Site, World};
 
 /// A FederationPeer setting that limits the other site to ten stanzas per second, with a burst of 150.
@@ -15,30 +16,19 @@ const FLOOD_MESSAGES: usize = 290;
 /// The time within which throttled messages must arrive.
 const DELIVERY_TIMEOUT: Duration = Duration::from_mins(1);
 
-/// Sends messages from the first client to the second for `duration`, and returns their latency.
-async fn measure_latency(clients: &[Client; 2], phase: &str, duration: Duration) -> Result<Latency> {
-    let start = Instant::now();
-    let mut sent = Vec::new();
-    while start.elapsed() < duration {
-        let body = format!("{phase}-{:04}", sent.len());
-        clients[0].send_groupchat(&body);
-        sent.push((body, Instant::now()));
+/// Waits until the node has dropped a stanza because of the peer's rate limit.
+async fn wait_until_muted(node: &Node) -> Result<()> {
+    let deadline = Instant::now() + DELIVERY_TIMEOUT;
+    while !node.metric("warren_stanzas_refused_total{limit=\"peer.stanzasPerSecond\"}").await.is_ok_and(|n| n > 0) {
+        ensure!(Instant::now() < deadline, "the limit was never reached\n{}", node.report());
         sleep(Duration::from_millis(100)).await;
     }
-    let last = &sent.last().context("no message was sent")?.0;
-    clients[1].wait_for_message(last, warren_faults::STEP_TIMEOUT).await?;
-    let received = clients[1].record().received;
-    let latency = |(body, at): &(String, Instant)| {
-        let message =
-            received.iter().find(|message| message.body == *body).with_context(|| format!("{body} was lost"))?;
-        anyhow::Ok(message.at.saturating_duration_since(*at))
-    };
-    Latency::from_samples(sent.iter().map(latency).collect::<Result<_>>()?)
+    Ok(())
 }
 
 /// Floods the federated room from one site. The other site, `limited`, enforces a rate limit on the flooding site.
 async fn run_flood(limited: Site) -> Result<()> {
-    let configure = |config: warren_testkit::node::Config| {
+    let configure = |config: Config| {
         if config.site() == limited { config.replace("  vouch:\n", PEER_RATE_LIMIT) } else { config }
     };
     let sites = Sites::start(World::start().await?, configure).await?;
@@ -47,11 +37,17 @@ async fn run_flood(limited: Site) -> Result<()> {
         [sites.join(limited.other(), "mallory").await?, sites.join(limited.other(), "hamlet").await?];
     bystander.send_groupchat("0000 hello");
     local_users[1].wait_for_message("0000 hello", DELIVERY_TIMEOUT).await?;
-    let before = measure_latency(&local_users, "a", Duration::from_secs(3)).await?;
     (0..FLOOD_MESSAGES).for_each(|n| flooder.send_groupchat(format!("m-{n:04}")));
     let start = Instant::now();
-    let during = measure_latency(&local_users, "b", Duration::from_secs(5)).await?;
-    during.check_against(before)?;
+    wait_until_muted(sites.node(limited)).await?;
+    // The rest of the flood takes more than 20 s, and the local users must not wait for it.
+    for n in 0..10 {
+        let body = format!("local-{n}");
+        local_users[0].send_groupchat(&body);
+        local_users[1].wait_for_message(&body, DELIVERY_TIMEOUT).await?;
+    }
+    let flooded = local_users[1].record().received.iter().filter(|message| message.nick == flooder.name).count();
+    ensure!(flooded < FLOOD_MESSAGES, "the local users waited for the whole flood");
     // Other users of the flooding site are throttled too, but lose no messages.
     for n in 1..4 {
         bystander.send_groupchat(format!("{n:04} too"));
@@ -79,9 +75,6 @@ async fn run_flood(limited: Site) -> Result<()> {
         );
         ensure!(record.bounced.is_empty(), "{name} received errors: {:?}", record.bounced);
     }
-    let (_, metrics) = sites.node(limited).get("/metrics").await?;
-    let refused = metrics.lines().find(|line| line.contains("peer.stanzasPerSecond")).unwrap_or_default();
-    ensure!(refused.split(' ').next_back().is_some_and(|n| n != "0"), "the limit was never reached: {refused}");
     Ok(())
 }
 

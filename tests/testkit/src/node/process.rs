@@ -72,6 +72,11 @@ impl NodeProcess {
         self.child.pid()
     }
 
+    /// See [`Child::cpu_time`].
+    pub fn cpu_time(&self) -> Result<Duration> {
+        self.child.cpu_time()
+    }
+
     /// The current process, for signals and its output.
     pub fn child(&mut self) -> &mut Child {
         &mut self.child

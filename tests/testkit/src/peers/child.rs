@@ -194,6 +194,27 @@ impl Child {
         Ok(kib.trim().parse::<u64>()? * 1024)
     }
 
+    /// The CPU time that all threads have used, including those that have exited.
+    ///
+    /// # Errors
+    /// Fails if the process is not running.
+    pub fn cpu_time(&self) -> Result<Duration> {
+        let stat =
+            std::fs::read_to_string(format!("/proc/{}/stat", self.pid().context("the process is not running")?))?;
+        // utime and stime are the 12th and 13th fields after the name, in hundredths of a second (proc_pid_stat(5)).
+        let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
+        Ok(Duration::from_millis(10 * fields.map(str::parse::<u64>).sum::<Result<u64, _>>()?))
+    }
+
+    /// Whether a thread of the process is running, or waiting for a CPU or the disk.
+    pub fn is_busy(&self) -> bool {
+        let Some(Ok(threads)) = self.pid().map(|pid| std::fs::read_dir(format!("/proc/{pid}/task"))) else {
+            return false;
+        };
+        let mut stats = threads.flatten().filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
+        stats.any(|stat| stat.rsplit(") ").next().is_some_and(|fields| fields.starts_with(['R', 'D'])))
+    }
+
     /// Waits for the process to exit.
     ///
     /// # Errors

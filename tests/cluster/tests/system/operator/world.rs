@@ -3,7 +3,7 @@
 
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, IsCa, KeyPair};
 use serde_json::{Value, json};
 use tempfile::TempDir;
@@ -145,8 +145,6 @@ impl World {
             "--control-plaintext",
             "--name",
             name,
-            "--ttl",
-            "2s",
             "--mesh",
             "127.0.0.1:0",
             "--mesh-plaintext",
@@ -309,11 +307,7 @@ impl Process {
 
     /// The CPU time that all threads have used, including those that have exited.
     pub fn cpu(&self) -> Result<Duration> {
-        let pid = self.child.pid().context("the process has exited")?;
-        let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-        // utime and stime are the 12th and 13th fields after the name, in hundredths of a second (proc_pid_stat(5)).
-        let fields = stat.rsplit(')').next().unwrap_or_default().split_whitespace().skip(11).take(2);
-        Ok(Duration::from_millis(10 * fields.map(str::parse::<u64>).sum::<Result<u64, _>>()?))
+        self.child.cpu_time()
     }
 
     /// The sum of a metric over its labels.

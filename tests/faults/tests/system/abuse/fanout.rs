@@ -1,14 +1,14 @@
 //! Large messages to a room with many sessions.
 
-use warren_faults::{
-    Bystanders, RawStream, STEP_TIMEOUT,
-    bystanders::{room_manifest, run},
-};
+use anyhow::ensure;
+use warren_faults::{Bystanders, STEP_TIMEOUT, bystanders::room_manifest, run};
 
 const ATTACK_ROOM: &str = "lair@rooms.wonderland.lit";
 const ACCOUNTS: usize = 5;
 /// The maximum number of sessions that one user may have in a room.
 const SESSIONS_PER_ACCOUNT: usize = 20;
+/// The copies of each message add up to 10 MB, so `sentBytesPerSecond` spreads these messages over a minute.
+const MESSAGES: usize = 14;
 
 #[test]
 fn large_fanout_does_not_delay_other_rooms() {
@@ -21,28 +21,30 @@ fn large_fanout_does_not_delay_other_rooms() {
                 let x = "<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x>";
                 mallory.send(&format!("<presence to='{ATTACK_ROOM}/m{n}'>{x}</presence>")).await?;
                 mallory.read_until("<subject", STEP_TIMEOUT).await?;
-                if client == 0 {
+                if client == 0 && n < 2 {
                     crowd.push(mallory);
                 } else {
                     mallory.discard_input();
                 }
             }
         }
-        let body = "x".repeat(100_000);
+        let mut witness = crowd.remove(1);
+        let mut sender = crowd.remove(0);
+        let message = |id: &str, body: &str| {
+            format!("<message type='groupchat' to='{ATTACK_ROOM}' id='{id}'><body>{body}</body></message>")
+        };
         bystanders
             .check_unaffected_by(async {
-                // The copies of each message add up to 10 MB. The node delays each message until the XMPP server has
-                // read the copies of the previous one.
-                for n in 0..3 {
-                    let text =
-                        format!("<message type='groupchat' to='{ATTACK_ROOM}' id='m{n}'><body>{body}</body></message>");
-                    crowd[0].send(&text).await?;
-                }
-                let mut last = crowd.remove(0);
-                crowd.drain(..).for_each(RawStream::discard_input);
-                last.read_until("id='m2'", 2 * STEP_TIMEOUT).await?;
-                Ok(())
+                sender.send(&message("large", &"x".repeat(100_000)).repeat(MESSAGES)).await?;
+                sender.discard_input();
+                witness.read_until("id='large'", 3 * STEP_TIMEOUT).await.map(drop)
             })
-            .await
+            .await?;
+        // The bystanders have all their messages, and must not have waited for the rest of the attack.
+        witness.send(&message("marker", "x")).await?;
+        let passed = 1 + witness.read_until("id='marker'", 3 * STEP_TIMEOUT).await?.matches("id='large'").count();
+        warren_testkit::figure!("{passed} of {MESSAGES} large messages have passed");
+        ensure!(passed < MESSAGES, "the other rooms waited for all large messages");
+        Ok(())
     });
 }

@@ -3,10 +3,7 @@
 use std::fmt::Write as _;
 
 use anyhow::{Context, Result, ensure};
-use warren_faults::{
-    Bystanders, RawStream, STEP_TIMEOUT,
-    bystanders::{room_manifest, run},
-};
+use warren_faults::{Bystanders, RawStream, STEP_TIMEOUT, bystanders::room_manifest, run};
 
 const SERVICE: &str = "rooms.wonderland.lit";
 const ATTACK_ROOM: &str = "lair@rooms.wonderland.lit";

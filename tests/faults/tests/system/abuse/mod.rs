@@ -1,10 +1,6 @@
-//! Abuse by a local user or a remote server must not affect other users. Each module tests one kind of attack.
+//! Abuse by a local user or a remote server must not affect other users. These attacks need a real server or a socket.
+//! The others run in virtual time, in `tests/testkit/tests/crowds/flow.rs`.
 
-mod errors;
 mod fanout;
-mod flood;
-mod invitations;
-mod joins;
 mod large_lists;
-mod non_occupant;
 mod servers;

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use tokio_rustls::rustls::crypto::aws_lc_rs::default_provider;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
-use warren_faults::{Bystanders, RawStream, STEP_TIMEOUT, bystanders::run};
+use warren_faults::{Bystanders, RawStream, STEP_TIMEOUT, run};
 use warren_testkit::node::Node;
 use warren_testkit::peers::{Ca, Site, World};
 

@@ -1,15 +1,18 @@
 //! Rate limits and back-pressure delay stanzas without losing or reordering them.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use warren_model::{RoomConfig, ServiceLimits};
 use warren_node::Input;
-use warren_testkit::memory::Network;
+use warren_testkit::memory::{Network, to_xml};
 use warren_xmpp::{IqType, Kind, PresenceType, Stanza, ns};
 
 const HALL: &str = "hall@rooms.s.lit";
 const OFFICE: &str = "office@rooms.s.lit";
 const READER: &str = "reader@s.lit/r";
+const WRITER: &str = "writer@s.lit/w";
+const MALLORY: &str = "mallory@s.lit/m";
 /// The number of simultaneous joins to [`HALL`]. When that room's history holds a 200 KB message, the responses to
 /// these joins add up to twice the node's limit on pending output (4 MiB).
 const CROWD: usize = 45;
@@ -39,6 +42,40 @@ impl Harness {
         harness.network.advance(Duration::ZERO);
         harness.network.to_users.clear();
         harness
+    }
+
+    /// Like [`Self::new`], with a second occupant in [`HALL`] for [`Self::assert_bystanders_are_served`].
+    fn with_bystanders() -> Self {
+        let mut harness = Self::new(1);
+        harness.join(WRITER, HALL);
+        harness.network.advance(Duration::from_secs(1));
+        harness.network.to_users.clear();
+        harness
+    }
+
+    /// Asserts that a groupchat message and a private message arrive once before any time passes, and that the
+    /// bystanders have seen no error and no leave. Then advances the clock by `pause`.
+    fn assert_bystanders_are_served(&mut self, pause: Duration) {
+        let body = format!("calm at {:?}", self.network.now);
+        self.message(WRITER, HALL, &body);
+        self.send(&format!(
+            "<message type='chat' from='{WRITER}' to='{HALL}/reader-s.lit-r'><body>{body}</body></message>"
+        ));
+        self.network.route_output();
+        let calm: Vec<_> = self.bodies(READER).into_iter().filter(|it| it.starts_with("calm")).collect();
+        assert_eq!(calm, [&*body; 2]);
+        for stanza in self.to(READER).chain(self.to(WRITER)) {
+            let type_ = &stanza.head.type_;
+            assert!(!type_.is_error() && *type_ != PresenceType::Unavailable, "{}", to_xml(stanza));
+        }
+        self.network.to_users.retain(|stanza| ![READER, WRITER].contains(&stanza.head.to.as_ref().unwrap().as_str()));
+        self.network.advance(pause);
+    }
+
+    /// The pings that the node has sent to domains.
+    fn pings(&self) -> impl Iterator<Item = &Stanza> {
+        let is_ping = |it: &&Stanza| it.head.type_ == IqType::Get && it.head.to.as_ref().unwrap().node().is_none();
+        self.network.to_users.iter().filter(is_ping)
     }
 
     fn send(&mut self, xml: &str) {
@@ -183,4 +220,105 @@ fn joins_that_still_wait_at_shutdown_get_an_error() {
     let refused = |stanza: &&Stanza| stanza.head.kind() == Kind::Presence && stanza.head.type_.is_error();
     let refused = harness.network.to_users.iter().filter(refused).count();
     assert!(refused > 0 && refused + harness.joined().len() == CROWD, "{refused} were refused");
+}
+
+fn error(condition: &str) -> String {
+    format!("<error type='wait'><{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>")
+}
+
+#[test]
+fn error_stanzas_from_one_user_do_not_affect_their_domain() {
+    let mut harness = Harness::with_bystanders();
+    // The pings stay unanswered, so that the errors can carry their ids.
+    harness.network.silent_domain = Some("s.lit");
+    harness.assert_bystanders_are_served(Duration::from_secs(2));
+    for condition in ["remote-server-timeout", "recipient-unavailable"].repeat(8) {
+        let error = error(condition);
+        let ping = harness.pings().last().unwrap().head.id.as_ref().unwrap().to_string();
+        harness.send(&format!("<message type='error' from='{MALLORY}' to='{HALL}'>{error}</message>"));
+        harness.send(&format!("<iq type='error' id='{ping}' from='{MALLORY}' to='rooms.s.lit'>{error}</iq>"));
+        harness.assert_bystanders_are_served(Duration::from_millis(250));
+    }
+}
+
+#[test]
+fn a_flood_is_delayed_and_then_refused_without_affecting_others() {
+    let mut harness = Harness::with_bystanders();
+    harness.join(MALLORY, HALL);
+    for _ in 0..2800 {
+        harness.message(MALLORY, HALL, "!");
+    }
+    // The burst is 301 messages, and 2,400 can wait for up to two minutes.
+    harness.assert_bystanders_are_served(Duration::ZERO);
+    assert_eq!(harness.errors(), 99);
+    for _ in 0..20 {
+        harness.network.advance(Duration::from_millis(200));
+        for _ in 0..20 {
+            harness.message(MALLORY, HALL, "!");
+        }
+        harness.assert_bystanders_are_served(Duration::ZERO);
+    }
+    // In 4 s, the queue has made room for 80 of the further 400 messages.
+    assert_eq!(harness.errors(), 99 + 320);
+    let refusal = harness.to(MALLORY).find(|stanza| stanza.head.type_.is_error()).map(to_xml).unwrap();
+    assert!(refusal.contains("too many messages from mallory@s.lit: try again in "), "{refusal}");
+}
+
+#[test]
+fn invitations_to_nonexistent_domains_cause_no_pings() {
+    let mut harness = Harness::with_bystanders();
+    harness.join(MALLORY, OFFICE);
+    for n in 0..60 {
+        let invitee = format!("alice@invented{n}.lit");
+        let x = format!("<x xmlns='{}'><invite to='{invitee}'/></x>", ns::MUC_USER);
+        harness.send(&format!("<message from='{MALLORY}' to='{OFFICE}'>{x}</message>"));
+        harness.network.route_output();
+        assert_eq!(harness.to(&invitee).count(), 1);
+        let error = error("remote-server-not-found");
+        harness.send(&format!("<message type='error' from='{invitee}' to='{OFFICE}'>{error}</message>"));
+        harness.assert_bystanders_are_served(Duration::from_millis(60));
+    }
+    harness.network.advance(Duration::from_secs(5));
+    let domains: BTreeSet<_> = harness.pings().map(|ping| ping.head.to.as_ref().unwrap().as_str()).collect();
+    assert_eq!(domains, ["s.lit"].into());
+}
+
+#[test]
+fn joins_with_a_large_history_do_not_delay_other_rooms() {
+    const JOINS: usize = 20;
+    let mut harness = Harness::with_bystanders();
+    harness.join(MALLORY, OFFICE);
+    for _ in 0..5 {
+        harness.message(MALLORY, OFFICE, &"x".repeat(240_000));
+        harness.network.advance(Duration::from_secs(2));
+    }
+    harness.leave(READER, OFFICE);
+    harness.network.advance(Duration::from_secs(1));
+    harness.network.to_users.clear();
+    for n in 0..JOINS {
+        if n >= JOINS / 2 {
+            harness.leave(MALLORY, OFFICE);
+        }
+        harness.join(MALLORY, OFFICE);
+        harness.assert_bystanders_are_served(Duration::from_millis(200));
+    }
+    // The room answers one user at 512 KiB per second, and `maxHistoryBytes` admits one of the messages.
+    let answered = harness.joined().len();
+    assert!((1..=12).contains(&answered), "{answered} joins were answered in 4 s");
+    harness.network.advance(Duration::from_secs(10));
+    assert_eq!(harness.bodies(MALLORY).len(), harness.joined().len());
+    assert_eq!(harness.to(MALLORY).last().map(|last| last.content.has("subject", ns::CLIENT)), Some(true));
+}
+
+#[test]
+fn messages_from_a_non_occupant_do_not_affect_the_room() {
+    let mut harness = Harness::with_bystanders();
+    for _ in 0..150 {
+        harness.message(MALLORY, HALL, "calm, too");
+        harness.send(&format!(
+            "<message type='chat' from='{MALLORY}' to='{HALL}/reader-s.lit-r'><body>calm, too</body></message>"
+        ));
+        harness.assert_bystanders_are_served(Duration::from_millis(100));
+    }
+    assert_eq!(harness.errors(), 300);
 }
