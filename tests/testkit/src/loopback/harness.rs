@@ -1,10 +1,10 @@
 //! Runs scenario tests against `muc-node` processes and a mock XMPP server. Stanzas arrive asynchronously, so a
-//! scenario step counts as finished once no stanza has arrived for a while.
+//! scenario step counts as finished once the nodes have been idle, and no stanza has arrived, for a while.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use jid::Jid;
 use minidom::Element;
 use tokio::runtime::Runtime;
@@ -16,8 +16,10 @@ use crate::story::{Fault, Harness, Observation, ObservationPoint, Scenario, Topo
 /// The number of consecutive empty polls after which no more stanzas are expected. A node handles a message in 1 to 2
 /// ms. Counting polls instead of elapsed time adapts to a busy machine, where both polls and messages are slower.
 const QUIET_POLLS: u32 = 50;
+/// The number of empty polls between two checks that the nodes are idle.
+const POLLS_PER_IDLE_CHECK: u32 = 10;
 /// How long to wait for an expected stanza.
-const STANZA_TIMEOUT: Duration = Duration::from_secs(5);
+const STANZA_TIMEOUT: Duration = Duration::from_secs(20);
 /// The interval between polls of the component connections.
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -58,6 +60,13 @@ impl NodeHarness {
             self.route(&from, &stanza)?;
         }
         Ok(any)
+    }
+
+    /// Whether a node has work left. On a busy machine, it can wait for the CPU or the disk for longer than any pause.
+    fn is_any_site_busy(&self) -> Result<bool> {
+        // The runtime's thread, which reads the connections, may be waiting for the CPU too.
+        self.runtime.block_on(self.runtime.spawn(tokio::task::yield_now()))?;
+        Ok(self.sites.values().any(Site::is_busy))
     }
 
     fn route(&mut self, from: &str, stanza: &Element) -> Result<()> {
@@ -120,6 +129,10 @@ impl Harness for NodeHarness {
         let mut empty_polls = 0;
         loop {
             empty_polls = if self.poll_sites()? { 0 } else { empty_polls + 1 };
+            if empty_polls > 0 && empty_polls % POLLS_PER_IDLE_CHECK == 0 && self.is_any_site_busy()? {
+                ensure!(begin.elapsed() < STANZA_TIMEOUT, "a node does not become idle");
+                empty_polls = 0;
+            }
             let done = match until {
                 Until::At(point) => {
                     self.observed.iter().any(|observation| observation.point == *point)

@@ -46,6 +46,10 @@ impl Site {
         Ok(Self { domain: decl.domain.to_string(), link, node: child, _acceptor: acceptor })
     }
 
+    pub(super) fn is_busy(&self) -> bool {
+        self.node.is_busy()
+    }
+
     /// The node's recent output, for failure messages.
     pub(super) fn report(&self) -> String {
         self.node.report()
