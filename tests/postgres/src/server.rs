@@ -115,10 +115,7 @@ impl Server {
             _cleanup_process: cleanup_process,
             _port_reservation: reservation,
         };
-        match durability {
-            Durability::Disk => run(&mut server.initdb())?,
-            Durability::Memory => server.init_from_cache()?,
-        }
+        server.init_from_cache()?;
         if let Some(addr) = extra_addr {
             let file = server.data().join("pg_hba.conf");
             let rules = fs::read_to_string(&file).with_context(|| format!("cannot read {}", file.display()))?;
