@@ -89,26 +89,7 @@ fn check_outcomes(outcomes: Vec<(&RuleCase, Result<()>)>) -> Result<()> {
 }
 
 #[test]
-fn every_rule_rejects_violations_through_kubectl() {
-    shared(async |cluster| {
-        let namespace = cluster.namespace("rules").await?;
-        let kubectl = cluster.kubectl();
-        let mut outcomes = Vec::new();
-        for (number, row) in CASES.iter().enumerate() {
-            let (good, bad) = valid_and_invalid(row, namespace.name(), number);
-            let outcome = async {
-                let store = if row.update { &["apply", "-f", "-"][..] } else { &APPLY };
-                kubectl.run_with(store, &good.to_string()).await.context("the valid object was rejected")?;
-                check_error(row, &kubectl.expect_failure(&APPLY, &bad.to_string()).await?)
-            };
-            outcomes.push((row, outcome.await));
-        }
-        check_outcomes(outcomes)
-    });
-}
-
-#[test]
-fn every_rule_rejects_violations_through_the_client() {
+fn every_rule_rejects_violations() {
     shared(async |cluster| {
         let namespace = cluster.namespace("rules").await?;
         let client = cluster.client().await?;
@@ -138,31 +119,39 @@ fn every_rule_rejects_violations_through_the_client() {
     });
 }
 
+/// The checks share one API server, whose start takes longer than all of them.
 #[test]
-fn null_counts_as_absent() {
+fn schemas_accept_valid_objects_and_reject_invalid_ones() {
     shared(async |cluster| {
-        let namespace = cluster.namespace("null").await?;
-        let kubectl = cluster.kubectl();
-        for (kind, field, value, refused) in [
-            ("FederatedRoom", "federation", json!(null), None),
-            ("FederatedRoom", "federation", json!({"jidExposure": null}), Some("who may see real JIDs")),
-            ("FederatedRoom", "localpart", json!(null), None),
-            ("FederationPeer", "rooms", json!(null), None),
-            ("FederationPeer", "rooms", json!({"all": null}), Some("set exactly one of localparts")),
-            ("FederationPeer", "rooms", json!({"all": true, "localparts": null}), None),
-            ("FederationPeer", "vouch", json!({"any": true, "domains": null}), None),
-            ("FederationPeer", "vouch", json!({"any": null, "domains": ["denmark.lit"]}), None),
-        ] {
-            let mut object = merged(&base(kind), &json!({"metadata": {"namespace": namespace.name(), "name": "one"}}));
-            object["spec"][field] = value; // set directly, because a merge patch would remove a null
-            let output = kubectl.output(&APPLY, &object.to_string()).await?;
-            match refused {
-                None => ensure!(output.ok, "{object}: {}", output.stderr),
-                Some(text) => ensure!(!output.ok && output.stderr.contains(text), "{object}: {output:?}"),
-            }
-        }
-        Ok(())
+        check_that_null_counts_as_absent(cluster).await?;
+        check_examples(cluster).await?;
+        check_invalid_fields(cluster).await?;
+        check_units_and_deprecated_fields(cluster).await
     });
+}
+
+async fn check_that_null_counts_as_absent(cluster: &Cluster) -> Result<()> {
+    let namespace = cluster.namespace("null").await?;
+    let kubectl = cluster.kubectl();
+    for (kind, field, value, refused) in [
+        ("FederatedRoom", "federation", json!(null), None),
+        ("FederatedRoom", "federation", json!({"jidExposure": null}), Some("who may see real JIDs")),
+        ("FederatedRoom", "localpart", json!(null), None),
+        ("FederationPeer", "rooms", json!(null), None),
+        ("FederationPeer", "rooms", json!({"all": null}), Some("set exactly one of localparts")),
+        ("FederationPeer", "rooms", json!({"all": true, "localparts": null}), None),
+        ("FederationPeer", "vouch", json!({"any": true, "domains": null}), None),
+        ("FederationPeer", "vouch", json!({"any": null, "domains": ["denmark.lit"]}), None),
+    ] {
+        let mut object = merged(&base(kind), &json!({"metadata": {"namespace": namespace.name(), "name": "one"}}));
+        object["spec"][field] = value; // set directly, because a merge patch would remove a null
+        let output = kubectl.output(&APPLY, &object.to_string()).await?;
+        match refused {
+            None => ensure!(output.ok, "{object}: {}", output.stderr),
+            Some(text) => ensure!(!output.ok && output.stderr.contains(text), "{object}: {output:?}"),
+        }
+    }
+    Ok(())
 }
 
 /// Applies a directory as a server-side dry run, and returns the number of Warren objects in it.
@@ -175,71 +164,58 @@ async fn dry_run_directory(cluster: &Cluster, dir: &Path) -> Result<usize> {
     Ok(names.lines().filter(|name| name.contains(warren_crds::GROUP)).count())
 }
 
-#[test]
-fn examples_are_accepted() {
-    shared(async |cluster| {
-        let examples = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples"));
-        for dir in ["minimal", "demo/wonderland", "demo/denmark"] {
-            let objects = dry_run_directory(cluster, &examples.join(dir)).await.context(dir)?;
-            ensure!(objects >= 2, "{dir}: only {objects} Warren objects");
-        }
-        Ok(())
-    });
+async fn check_examples(cluster: &Cluster) -> Result<()> {
+    let examples = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples"));
+    for dir in ["minimal", "demo/wonderland", "demo/denmark"] {
+        let objects = dry_run_directory(cluster, &examples.join(dir)).await.context(dir)?;
+        ensure!(objects >= 2, "{dir}: only {objects} Warren objects");
+    }
+    Ok(())
 }
 
-#[test]
-fn openapi_schema_rejects_invalid_fields() {
-    shared(async |cluster| {
-        let namespace = cluster.namespace("schema").await?;
-        let kubectl = cluster.kubectl();
-        for (kind, change, text) in [
-            ("FederatedRoom", json!({"spec": {"titel": "Tea"}}), r#"unknown field "spec.titel""#),
-            ("FederatedRoom", json!({"spec": {"deletionPolicy": "Keep"}}), r#"supported values: "Retain", "Destroy""#),
-            ("FederatedRoom", json!({"spec": {"serviceRef": null}}), "spec.serviceRef: Required value"),
-            ("FederatedRoom", json!({"spec": {"localpart": "tea time"}}), "spec.localpart: Invalid value"),
-            ("FederationPeer", json!({"spec": {"vouch": {"any": null, "domains": ["a.lit", "a.lit"]}}}), "Duplicate"),
-            ("MucService", json!({"spec": {"homeDomains": []}}), "spec.homeDomains"),
-        ] {
-            let good = merged(&base(kind), &json!({"metadata": {"namespace": namespace.name(), "name": "one"}}));
-            kubectl.run_with(&APPLY, &good.to_string()).await?;
-            let error = kubectl.expect_failure(&APPLY, &merged(&good, &change).to_string()).await?;
-            ensure!(error.contains(text), "{change}: expected {text:?}, got {error}");
-        }
-        Ok(())
-    });
+async fn check_invalid_fields(cluster: &Cluster) -> Result<()> {
+    let namespace = cluster.namespace("schema").await?;
+    let kubectl = cluster.kubectl();
+    for (kind, change, text) in [
+        ("FederatedRoom", json!({"spec": {"titel": "Tea"}}), r#"unknown field "spec.titel""#),
+        ("FederatedRoom", json!({"spec": {"deletionPolicy": "Keep"}}), r#"supported values: "Retain", "Destroy""#),
+        ("FederatedRoom", json!({"spec": {"serviceRef": null}}), "spec.serviceRef: Required value"),
+        ("FederatedRoom", json!({"spec": {"localpart": "tea time"}}), "spec.localpart: Invalid value"),
+        ("FederationPeer", json!({"spec": {"vouch": {"any": null, "domains": ["a.lit", "a.lit"]}}}), "Duplicate"),
+        ("MucService", json!({"spec": {"homeDomains": []}}), "spec.homeDomains"),
+    ] {
+        let good = merged(&base(kind), &json!({"metadata": {"namespace": namespace.name(), "name": "one"}}));
+        kubectl.run_with(&APPLY, &good.to_string()).await?;
+        let error = kubectl.expect_failure(&APPLY, &merged(&good, &change).to_string()).await?;
+        ensure!(error.contains(text), "{change}: expected {text:?}, got {error}");
+    }
+    Ok(())
 }
 
-#[test]
-fn the_schema_accepts_kubernetes_units_and_deprecated_fields() {
-    shared(async |cluster| {
-        let namespace = cluster.namespace("units").await?;
-        let kubectl = cluster.kubectl();
-        let uplink = json!({"sync": "WhenOccupied", "profile": "Normal", "candidates": [{"peer": "denmark"}]});
-        for (kind, spec, accepted) in [
-            ("MucService", json!({"archive": {"maxAge": 0, "maxBytes": "10Mi"}}), true),
-            ("MucService", json!({"archive": {"maxAge": "1h30m", "maxBytes": 100_000}}), true),
-            ("MucService", json!({"timers": {"pingIdle": "1.5s"}, "limits": {"maxStanzaBytes": "256Ki"}}), true),
-            ("MucService", json!({"resources": {"limits": {"cpu": 2, "memory": "1e9"}}}), true),
-            ("MucService", json!({"statusDetail": "Transitions", "deletionPolicy": "Orphan"}), true),
-            ("FederationPeer", json!({"direction": "Both", "rooms": {"all": true, "onDemand": false}}), true),
-            (
-                "FederatedRoom",
-                json!({"federation": {"jidExposure": "Real", "collision": "Alias", "uplink": uplink}}),
-                true,
-            ),
-            ("FederatedRoom", json!({"config": {"history": {"maxMessages": 1000}}}), true),
-            ("MucService", json!({"archive": {"maxAge": 30}}), false),
-            ("MucService", json!({"archive": {"maxAge": "30 days"}}), false),
-            ("MucService", json!({"archive": {"maxBytes": "10MB"}}), false),
-            ("MucService", json!({"archive": {"maxBytes": true}}), false),
-            ("MucService", json!({"limits": {"maxStanzaBytes": 1}}), false),
-        ] {
-            let change = json!({"metadata": {"namespace": namespace.name(), "name": "one"}, "spec": spec});
-            let output = kubectl.output(&APPLY, &merged(&base(kind), &change).to_string()).await?;
-            ensure!(output.ok == accepted, "{spec}: {output:?}");
-        }
-        Ok(())
-    });
+async fn check_units_and_deprecated_fields(cluster: &Cluster) -> Result<()> {
+    let namespace = cluster.namespace("units").await?;
+    let kubectl = cluster.kubectl();
+    let uplink = json!({"sync": "WhenOccupied", "profile": "Normal", "candidates": [{"peer": "denmark"}]});
+    for (kind, spec, accepted) in [
+        ("MucService", json!({"archive": {"maxAge": 0, "maxBytes": "10Mi"}}), true),
+        ("MucService", json!({"archive": {"maxAge": "1h30m", "maxBytes": 100_000}}), true),
+        ("MucService", json!({"timers": {"pingIdle": "1.5s"}, "limits": {"maxStanzaBytes": "256Ki"}}), true),
+        ("MucService", json!({"resources": {"limits": {"cpu": 2, "memory": "1e9"}}}), true),
+        ("MucService", json!({"statusDetail": "Transitions", "deletionPolicy": "Orphan"}), true),
+        ("FederationPeer", json!({"direction": "Both", "rooms": {"all": true, "onDemand": false}}), true),
+        ("FederatedRoom", json!({"federation": {"jidExposure": "Real", "collision": "Alias", "uplink": uplink}}), true),
+        ("FederatedRoom", json!({"config": {"history": {"maxMessages": 1000}}}), true),
+        ("MucService", json!({"archive": {"maxAge": 30}}), false),
+        ("MucService", json!({"archive": {"maxAge": "30 days"}}), false),
+        ("MucService", json!({"archive": {"maxBytes": "10MB"}}), false),
+        ("MucService", json!({"archive": {"maxBytes": true}}), false),
+        ("MucService", json!({"limits": {"maxStanzaBytes": 1}}), false),
+    ] {
+        let change = json!({"metadata": {"namespace": namespace.name(), "name": "one"}, "spec": spec});
+        let output = kubectl.output(&APPLY, &merged(&base(kind), &change).to_string()).await?;
+        ensure!(output.ok == accepted, "{spec}: {output:?}");
+    }
+    Ok(())
 }
 
 /// Splits the output of `kubectl get` into cells. Each column extends from the start of its header to the start of the

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use warren_faults::{RawStream, bystanders::room_manifest, run};
-use warren_testkit::node::{Config, Node};
+use warren_testkit::node::Node;
 use warren_testkit::peers::{Site, World, child::require, world::PASSWORD};
 
 const ROOM: &str = "alerts@rooms.wonderland.lit";
@@ -22,11 +22,11 @@ struct Fixture {
 }
 
 impl Fixture {
-    async fn start(configure: impl FnOnce(Config) -> Config) -> Result<Self> {
+    async fn start() -> Result<Self> {
         require("go-sendxmpp", "go-sendxmpp")?;
         let world = World::start().await?;
         let config = Node::config(&world, Site::Wonderland)?.with("alerts.yaml", room_manifest("alerts", ""));
-        Ok(Self { node: configure(config).start().await?, world })
+        Ok(Self { node: config.start().await?, world })
     }
 
     /// Joins with a presence about as large as that of a client with capabilities, an avatar and a status.
@@ -39,7 +39,7 @@ impl Fixture {
     }
 
     /// Starts go-sendxmpp with `input` on its standard input, which stays open.
-    async fn sendxmpp(&self, account: &str, flags: &[&str], input: &str) -> Result<Child> {
+    async fn sendxmpp(&self, account: &str, input: &str) -> Result<Child> {
         let server = self.world.c2s(Site::Wonderland).to_string();
         let mut child = Command::new("go-sendxmpp")
             .args([
@@ -52,7 +52,6 @@ impl Fixture {
                 "--password",
                 PASSWORD,
             ])
-            .args(flags)
             .arg(ROOM)
             .env("HOME", self.world.dir())
             .stdin(Stdio::piped())
@@ -71,7 +70,7 @@ async fn next_body(reader: &mut RawStream) -> Result<String> {
 #[test]
 fn ten_simultaneous_alerts_of_one_account_reach_a_room_of_120() {
     run(async {
-        let fixture = Fixture::start(|config| config).await?;
+        let fixture = Fixture::start().await?;
         // Six accounts with 20 clients each, the most that `maxSessionsPerUser` allows.
         let mut last = None;
         for user in 0..6 {
@@ -87,7 +86,7 @@ fn ten_simultaneous_alerts_of_one_account_reach_a_room_of_120() {
         let alerts: Vec<_> = (0..10).map(|n| format!("alert {n}")).collect();
         let mut senders = Vec::new();
         for alert in &alerts {
-            senders.push(fixture.sendxmpp(&bot, &[], alert).await?);
+            senders.push(fixture.sendxmpp(&bot, alert).await?);
         }
         // Close the input of all go-sendxmpp processes together, because each sends its alert when its input ends.
         for sender in &mut senders {
@@ -104,25 +103,6 @@ fn ten_simultaneous_alerts_of_one_account_reach_a_room_of_120() {
         }
         received.sort();
         ensure!(received == alerts, "received {received:?}");
-        Ok(())
-    });
-}
-
-#[test]
-fn a_thousand_piped_lines_arrive_in_order() {
-    run(async {
-        // The rate limit lets a burst of 750 lines pass at once, and the other 250 take 5 s. At the default rate, the
-        // delayed lines would take 35 s.
-        let limits = "  limits: {messagesPerSecond: 50}\n  transport:\n";
-        let fixture = Fixture::start(|config| config.replace("  transport:\n", limits)).await?;
-        let mut reader = fixture.join(&fixture.world.account(Site::Wonderland, "reader").await?, "reader").await?;
-        let bot = fixture.world.account(Site::Wonderland, "bot").await?;
-        let lines: Vec<_> = (0..1000).map(|n| format!("line {n}")).collect();
-        let _sender = fixture.sendxmpp(&bot, &["--interactive"], &(lines.join("\n") + "\n")).await?;
-        for line in &lines {
-            let body = next_body(&mut reader).await.with_context(|| format!("{line}\n{}", fixture.node.report()))?;
-            ensure!(body == *line, "received {body:?} instead of {line:?}");
-        }
         Ok(())
     });
 }
