@@ -1,4 +1,5 @@
 # XEP-0289 5.1: if the peer is unreachable or does not respond, the joining user is notified and no on-demand room remains
+level core
 site denmark talk.denmark.lit creation=HomeUsers
 peer orchard orchard@rooms.verona.lit
 allow denmark <- orchard their-rooms retry=1s ack=2s

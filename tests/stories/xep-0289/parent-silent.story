@@ -1,4 +1,5 @@
 # XEP-0289 5.1: local users can chat when the upstream does not respond or sends an unsolicited `left`
+level core
 site wonderland rooms.wonderland.lit uplink rabbithole -> tower@rooms.verona.lit
 peer tower tower@rooms.verona.lit
 allow wonderland <- tower retry=1s
