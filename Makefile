@@ -28,7 +28,7 @@ export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: run-build sim-build soak-build bench-build sites-bench-build test-run
+.PHONY: release-build run-build sim-build soak-build bench-build sites-bench-build test-run
 .PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
@@ -106,6 +106,9 @@ SKIP_0ec4aad4 := on_18bf57b on_e68484c4:: on_f0494a09::
 SKIP_f0494a09 := on_18bf57b on_e68484c4:: since_0ec4aad4::
 SKIP_e68484c4 := on_18bf57b on_f0494a09:: since_f0494a09:: since_0ec4aad4::
 SKIP_18bf57b  := on_e68484c4:: on_f0494a09:: since_e68484c4:: since_f0494a09:: since_0ec4aad4::
+
+release-build:
+	@[ -n "$$WARREN_PREVIOUS_BINARY" ] || ./tests/build-release $(RELEASE)
 
 test-upgrade: deps ## Test a rolling upgrade from RELEASE (0ec4aad4, f0494a09, e68484c4 or 18bf57b) and federation with it; builds that commit unless WARREN_PREVIOUS_BINARY is set
 	$(if $(SKIP_$(RELEASE)),,$(error RELEASE must be 0ec4aad4, f0494a09, e68484c4 or 18bf57b))
