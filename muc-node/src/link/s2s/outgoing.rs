@@ -324,11 +324,16 @@ mod tests {
     #[test]
     fn least_recently_used_stream_is_evicted() {
         let mut outgoing = outgoing();
-        let names: Vec<_> = (0..MAX_STREAMS).map(|n| format!("{n}.lit")).collect();
-        for (n, name) in names.iter().enumerate() {
-            assert!(outgoing.connect(name, MAX_CONNECTING, secs(0)).is_some(), "{name}");
-            outgoing.on_online(name, secs(if n == 7 { 1 } else { 2 }));
+        // `connect` visits every stream, so only the last one is opened with it.
+        let (buffers, _receiver) = mpsc::channel(1);
+        for n in 1..MAX_STREAMS {
+            let name = format!("{n}.lit");
+            let state = State::Connecting { buffers: buffers.clone(), since: secs(0) };
+            outgoing.streams.insert(name.as_str().into(), Stream { state, backoff: Backoff::new(secs(1), secs(60)) });
+            outgoing.on_online(&name, secs(if n == 7 { 1 } else { 2 }));
         }
+        assert!(outgoing.connect("last.lit", MAX_CONNECTING, secs(0)).is_some());
+        outgoing.on_online("last.lit", secs(2));
         assert!(outgoing.connect("new.lit", MAX_CONNECTING, secs(9)).is_none());
         assert!(outgoing.connect("new.lit", MAX_CONNECTING, secs(9)).is_none(), "only one stream is evicted at a time");
         let evicting: Vec<_> =
