@@ -74,7 +74,7 @@ async fn copy_store_keeps_the_data_and_the_transfers_of_released_stores() -> any
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_store_keeps_the_people_notifications_and_revocations_of_released_stores() -> anyhow::Result<()> {
-    PeopleFixture::restore("0ec4aad4/people-sqlite", [binary()?; 2]).await?.check_copy().await
+    Box::pin(PeopleFixture::restore("0ec4aad4/people-sqlite", [binary()?; 2]).await?.check_copy()).await
 }
 
 fn previous_binary() -> &'static str {
