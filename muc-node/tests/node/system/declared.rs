@@ -66,6 +66,17 @@ async fn start_until_ready(site: &ComponentSite, acceptor: &Acceptor) -> (Node, 
     (node, link, start.elapsed())
 }
 
+/// Starts a node and has the users of `used` rooms talk. Returns the time that the node took to become ready.
+async fn start_and_talk(site: &ComponentSite, acceptor: &Acceptor, used: usize) -> (Node, Link, Duration) {
+    let (node, mut link, startup_time) = start_until_ready(site, acceptor).await;
+    let message = |user: &str, room: &str| {
+        format!("<message type='groupchat' from='{user}' to='{room}'><body>still here</body></message>")
+    };
+    send_to_each_room(&mut link, used, message, "still here").await;
+    (node, link, startup_time)
+}
+
+/// Compares two nodes that differ only in their unused rooms, so that fixed costs such as thread stacks cancel out.
 #[tokio::test]
 async fn unused_declared_rooms_use_little_memory() {
     let full = std::env::var("ROOMS").ok().map(|rooms| rooms.parse::<usize>().expect("ROOMS is a number"));
@@ -75,13 +86,10 @@ async fn unused_declared_rooms_use_little_memory() {
     let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
     drop(acceptor.accept(TIMEOUT).await.unwrap());
-    let (baseline, baseline_heap) = (node.resident_bytes(), heap_bytes(&node));
     node.kill().await;
 
     let (node, mut link, _) = start_until_ready(&site, &acceptor).await;
-    let control = client(&node).await;
-    declare(&control, 0..rooms - new).await;
-    let apply_time = declare(&control, rooms - new..rooms).await;
+    declare(&client(&node).await, 0..used).await;
     let join = |user: &str, room: &str| {
         let nick = user.split('@').next().unwrap();
         format!("<presence from='{user}' to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
@@ -90,20 +98,24 @@ async fn unused_declared_rooms_use_little_memory() {
     drop(link);
     node.kill().await;
 
-    let (node, mut link, startup_time) = start_until_ready(&site, &acceptor).await;
-    let message = |user: &str, room: &str| {
-        format!("<message type='groupchat' from='{user}' to='{room}'><body>still here</body></message>")
-    };
-    send_to_each_room(&mut link, used, message, "still here").await;
+    let (node, link, _) = start_and_talk(&site, &acceptor, used).await;
+    let baseline = node.resident_bytes();
+    let baseline_heap = heap_bytes(&node);
+    let control = client(&node).await;
+    declare(&control, used..rooms - new).await;
+    let apply_time = declare(&control, rooms - new..rooms).await;
+    drop(link);
+    node.kill().await;
+
+    let (node, _link, startup_time) = start_and_talk(&site, &acceptor, used).await;
     let resident = node.resident_bytes();
     warren_testkit::figure!(
-        "{rooms} declared rooms, {used} with two users: {} MiB resident (a node with one room: {}), ready in {startup_time:.1?}; \
-         {new} new ones applied in {apply_time:.1?}",
+        "{rooms} declared rooms, {used} with two users: {} MiB resident (without the unused ones: {}), \
+         ready in {startup_time:.1?}; {new} new ones applied in {apply_time:.1?}",
         resident >> 20,
         baseline >> 20
     );
-    let unused =
-        heap_bytes(&node).saturating_sub(baseline_heap).saturating_sub(used as u64 * (48 << 10)) / rooms as u64;
+    let unused = heap_bytes(&node).saturating_sub(baseline_heap) / (rooms - used) as u64;
     warren_testkit::figure!("an unused room takes {unused} bytes");
     assert!(unused < 3 << 10, "an unused room takes {unused} bytes");
     if full.is_some_and(|rooms| rooms <= 100_000) {
