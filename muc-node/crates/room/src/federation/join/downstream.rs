@@ -196,6 +196,23 @@ impl Joins<'_> {
         }
     }
 
+    /// Handles `<resync/>`, the upstream room's request to rejoin.
+    pub(in crate::federation) fn handle_resync_request(&mut self, peer: &BareJid, sync: Option<u64>) {
+        if !self.topology().is_uplink_or_candidate(peer) {
+            return;
+        }
+        let has_left = self.room.info.standby() == Some(peer) && !self.room.federation.is_peer(peer);
+        if has_left || !self.topology().needs_uplink_to(peer) || !self.topology().is_eligible_upstream(peer) {
+            // This room is empty or uses another upstream room, so it does not join again, and the peer may remove this
+            // room's users. Any messages that the peer has missed are sent after the next join.
+            return self.sender().send_gone_from(peer, sync);
+        }
+        if let Some(peering) = self.room.federation.peering_mut(peer) {
+            peering.numbering.record_resync_request(sync);
+        }
+        self.drive_peering(peer, Event::RejoinRequested);
+    }
+
     /// Handles `<backlog/>`, after which this room need not wait for the rest of the response to its join.
     pub(in crate::federation) fn handle_backlog(&mut self, peer: &BareJid, fmuc: &Fmuc) {
         let Some(peering) = self.room.federation.peering(peer) else { return };
@@ -206,13 +223,13 @@ impl Joins<'_> {
             && peering.extensions.duplex
             && self.sender().offered_extensions(peer).duplex
         {
-            self.with_bulk_transfer(peer, |this| this.end_upstream_sync(peer, fmuc));
+            self.with_bulk_transfer(peer, |this| this.handle_end_of_sync(peer, fmuc));
         }
     }
 
     /// Handles the subject or the `<backlog/>` that ends the upstream room's part of a sync. This room then sends its
     /// own occupants and the messages that the upstream room has missed.
-    pub(in crate::federation) fn end_upstream_sync(&mut self, peer: &BareJid, fmuc: &Fmuc) {
+    pub(in crate::federation) fn handle_end_of_sync(&mut self, peer: &BareJid, fmuc: &Fmuc) {
         if openfire::is_openfire_join_stale(self.topology(), peer) {
             return self.drive_peering(peer, Event::RejoinRequested);
         }

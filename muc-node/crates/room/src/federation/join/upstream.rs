@@ -213,23 +213,6 @@ impl Joins<'_> {
         self.on_leave(Some(peer));
     }
 
-    /// Handles `<resync/>`, the upstream room's request to rejoin.
-    pub(in crate::federation) fn handle_resync_request(&mut self, peer: &BareJid, sync: Option<u64>) {
-        if !self.topology().is_uplink_or_candidate(peer) {
-            return;
-        }
-        let has_left = self.room.info.standby() == Some(peer) && !self.room.federation.is_peer(peer);
-        if has_left || !self.topology().needs_uplink_to(peer) || !self.topology().is_eligible_upstream(peer) {
-            // This room is empty or uses another upstream room, so it does not join again, and the peer may remove this
-            // room's users. Any messages that the peer has missed are sent after the next join.
-            return self.sender().send_gone_from(peer, sync);
-        }
-        if let Some(peering) = self.room.federation.peering_mut(peer) {
-            peering.numbering.record_resync_request(sync);
-        }
-        self.drive_peering(peer, Event::RejoinRequested);
-    }
-
     /// Asks the downstream room to join again, because only a join makes the two rooms resend what the other has
     /// missed.
     pub(in crate::federation) fn send_resync_request(&mut self, peer: &BareJid) {

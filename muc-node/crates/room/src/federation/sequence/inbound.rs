@@ -147,7 +147,7 @@ impl Sequence<'_> {
                 self.room.joins().finish_upstream_response(peer);
             }
             if state == Some(PeeringState::Syncing) {
-                self.room.joins().with_bulk_transfer(peer, |this| this.end_upstream_sync(peer, fmuc));
+                self.room.joins().with_bulk_transfer(peer, |this| this.handle_end_of_sync(peer, fmuc));
             } else if syncing && let Some(peering) = self.room.federation.peering_mut(peer) {
                 peering.roster.end_backlog();
             } else {
