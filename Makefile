@@ -1,8 +1,7 @@
 # Each target installs what it needs, or names what is missing. `make help` lists the targets.
 # Cargo.toml describes the profiles. PROFILE overrides the choice.
 run run-build: PROFILE ?= quick
-sim sim-build soak soak-build images deb: PROFILE ?= optimised
-bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sites-bench-build: PROFILE ?= optimised
+images deb bench-office bench-uploads: PROFILE ?= release
 PROFILE ?= ci
 CARGO   ?= cargo
 SEEDS   ?= 1000
@@ -28,7 +27,7 @@ export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: release-build run-build sim-build soak-build bench-build sites-bench-build test-run
+.PHONY: release-build run-build sim-build bench-build sites-bench-build test-run
 .PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
@@ -68,7 +67,7 @@ cluster-demo: cluster-tools ## Run an API server, the operator and three nodes, 
 	@$(OUT)/warren-demo --cluster
 
 test-build:
-	$(TEST) --no-run
+	$(TEST) --tests --no-run
 	$(BUILD)
 
 test: test-build ## Run the tests that need only Rust, make and a C compiler
@@ -95,7 +94,7 @@ test-browsers:   ## Run a short story of the web client in Firefox and WebKit (a
 test-system: export GOGC ?= 400
 test-system: deps browser cluster-tools $(if $(ONLY)$(NIGHTLY),,test-web-client) ## Run the tests that need real servers, a browser or Kubernetes (as root; ONLY=part-of-a-name, ALL=1 adds the nightly ones, NIGHTLY=1 or a nextest filter runs only those)
 	$(BUILD)
-	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace -E 'test(system::)$(if $(NIGHTLY), & ($(if $(filter 1,$(NIGHTLY)),all(),$(NIGHTLY))) - default())' \
+	$(WITH_TOOLS) $(CARGO) nextest run --cargo-profile $(PROFILE) --locked --workspace --tests -E 'test(system::)$(if $(NIGHTLY), & ($(if $(filter 1,$(NIGHTLY)),all(),$(NIGHTLY))) - default())' \
 	  $(if $(ALL)$(NIGHTLY)$(ONLY),--ignore-default-filter) $(ONLY)
 
 test-nightly:    ## Run the stages of the nightly workflow at a reduced size (as root; ONLY="sim soak", FULL_SIZE=1)
@@ -128,9 +127,7 @@ cluster-kind: deps browser cluster-tools ## Run the same tests on kind (needs Do
 	@./tests/cluster/images $(TARGET)/images
 	./tests/cluster/kind $(TARGET)/images $(TEST) --test cluster -- --ignored --skip system:: --nocapture $(STORY)
 
-soak-build: test-build
-
-soak: deps soak-build ## Run the long tests at full size (TREES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
+soak: deps test-build ## Run the long tests at full size (TREES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
 	SEEDS=$(TREES) $(TEST) --test sites trees::
 	PROPTEST_CASES=1000 $(TEST) --test mesh lease::
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
@@ -170,7 +167,7 @@ bench-build:
 	$(CARGO) build --release --locked -p warren-muc-node -p warren-operator -p warren-bench
 
 sites-bench-build:
-	$(BUILD) --bin warren-bench
+	$(if $(filter release,$(PROFILE)),$(MAKE) bench-build,$(BUILD) --bin warren-bench)
 
 bench: deps bench-build ## Check a release build for performance regressions (ONLY=names of benchmarks)
 	@./tests/install-servers ngircd
@@ -202,7 +199,7 @@ bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms
 	$(TEST) --test cluster -- --ignored --nocapture operator::scale::
 
 sim-build:
-	$(CARGO) build $(FLAGS) -p warren-sim
+	$(CARGO) build $(FLAGS) --workspace --bin warren-sim
 
 sim: sim-build   ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
 	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery --reactions) $(if $(SIM_FILES),--files) $(if $(SIM_SWARM),--swarm) $(SIM_FLAGS)

@@ -292,10 +292,7 @@ fn report_failure(outcome: &Outcome, args: &Args, injection: Option<FaultInjecti
         args.link.option(),
         if args.direct { " --direct" } else { "" }
     );
-    println!(
-        "  replay: cargo run --profile optimised -p warren-sim -- --seed {}{options}{delivery}{files}",
-        outcome.seed
-    );
+    println!("  replay: cargo run --profile ci -p warren-sim -- --seed {}{options}{delivery}{files}", outcome.seed);
 }
 
 #[allow(clippy::cast_precision_loss)] // the rate is only displayed

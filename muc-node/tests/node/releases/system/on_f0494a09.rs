@@ -24,7 +24,8 @@ async fn previous_release_runs_a_room_with_a_pending_urgent_notification() -> Re
     let mut alice = site.enter(&site.room("r0")).await?;
     alice.send_groupchat(&site.room("r0"), "rolled back").await?;
     site.expect_once("r0", &["brake failed", "rolled back"]).await;
-    // The next node would load an occupied room before it has applied the manifest that turns notifications on again.
+    // The stored service now has notifications off. The next node would load an occupied room with that setting, and
+    // end its reminders.
     alice.close().await?;
     site.wait_for(&format!("log {} --format json", site.room("r0")), "\"leave\"").await;
 
