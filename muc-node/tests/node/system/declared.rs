@@ -76,12 +76,15 @@ async fn start_and_talk(site: &ComponentSite, acceptor: &Acceptor, used: usize) 
     (node, link, startup_time)
 }
 
-/// Compares two nodes that differ only in their unused rooms, so that fixed costs such as thread stacks cancel out.
+/// Compares two nodes that differ only in the number of unused rooms. That cancels the fixed costs, such as the
+/// buffers of a page of objects, which would otherwise count as a kilobyte per room.
 #[tokio::test]
 async fn unused_declared_rooms_use_little_memory() {
     let full = std::env::var("ROOMS").ok().map(|rooms| rooms.parse::<usize>().expect("ROOMS is a number"));
-    let rooms = full.unwrap_or(3000);
+    let rooms = full.unwrap_or(20_000);
     let (used, new) = (rooms / 100, rooms / 10);
+    // The store reads 5,000 objects at a time.
+    let baseline_rooms = (rooms / 2).min(5000);
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
@@ -89,7 +92,7 @@ async fn unused_declared_rooms_use_little_memory() {
     node.kill().await;
 
     let (node, mut link, _) = start_until_ready(&site, &acceptor).await;
-    declare(&client(&node).await, 0..used).await;
+    declare(&client(&node).await, 0..baseline_rooms).await;
     let join = |user: &str, room: &str| {
         let nick = user.split('@').next().unwrap();
         format!("<presence from='{user}' to='{room}/{nick}'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
@@ -102,7 +105,7 @@ async fn unused_declared_rooms_use_little_memory() {
     let baseline = node.resident_bytes();
     let baseline_heap = heap_bytes(&node);
     let control = client(&node).await;
-    declare(&control, used..rooms - new).await;
+    declare(&control, baseline_rooms..rooms - new).await;
     let apply_time = declare(&control, rooms - new..rooms).await;
     drop(link);
     node.kill().await;
@@ -110,12 +113,12 @@ async fn unused_declared_rooms_use_little_memory() {
     let (node, _link, startup_time) = start_and_talk(&site, &acceptor, used).await;
     let resident = node.resident_bytes();
     warren_testkit::figure!(
-        "{rooms} declared rooms, {used} with two users: {} MiB resident (without the unused ones: {}), \
+        "{rooms} declared rooms, {used} with two users: {} MiB resident (with {baseline_rooms} rooms: {}), \
          ready in {startup_time:.1?}; {new} new ones applied in {apply_time:.1?}",
         resident >> 20,
         baseline >> 20
     );
-    let unused = heap_bytes(&node).saturating_sub(baseline_heap) / (rooms - used) as u64;
+    let unused = heap_bytes(&node).saturating_sub(baseline_heap) / (rooms - baseline_rooms) as u64;
     warren_testkit::figure!("an unused room takes {unused} bytes");
     assert!(unused < 3 << 10, "an unused room takes {unused} bytes");
     if full.is_some_and(|rooms| rooms <= 100_000) {
