@@ -102,10 +102,13 @@ test("the inbox lists what concerns the user, follows edits and deletions, and w
   await maya.page.goto(`${hq.url}/chat#page=rooms`);
   await inspect(maya, "inbox-list");
   await maya.open(alerts);
-  // The cached messages appear first, and the newest page replaces them.
   await maya.waitForNo(".lists [aria-current=page] .count");
-  await maya.page.$eval(".transcript", (box) => box.scrollBy(0, -100));
-  await maya.waitFor(".next-mention + .jump");
+  // A room that is opening can replace its messages, which resets the scroll position.
+  await maya.page.waitForFunction(() => {
+    const buttons = document.querySelector(".next-mention + .jump");
+    if (!buttons) document.querySelector(".transcript")?.scrollBy(0, -100);
+    return buttons;
+  });
   await inspect(maya, "inbox-room");
 
   await maya.chord("Control", "i");
