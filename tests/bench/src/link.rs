@@ -45,8 +45,6 @@ const MEASUREMENTS: [(&str, Measurement); 19] = [
     ("link-resume", files::through_outages),
 ];
 
-/// A link that is fast enough for TCP to retransmit nothing.
-const FAST: Shape = Shape { bits_per_second: 10_000_000, round_trip: Duration::from_millis(50) };
 const USERS_PER_SITE: usize = 20;
 /// The time after which the sites have acknowledged everything that they received.
 const SETTLE_TIME: Duration = Duration::from_secs(40);
@@ -88,7 +86,7 @@ struct Bytes {
 
 impl Bytes {
     fn measure(profile: Profile) -> Result<Self> {
-        let mut sites = Sites::start(2, profile, FAST)?;
+        let mut sites = Sites::start(2, profile, Shape::FAST)?;
         sites.join(USERS_PER_SITE, Duration::from_mins(5))?;
         let cold_start = sites.link().traffic();
         sleep(SETTLE_TIME);
@@ -139,7 +137,7 @@ fn xml_bytes() -> Result<Vec<Bound>> {
 }
 
 fn at_300_bits_per_second() -> Result<Vec<Bound>> {
-    let mut sites = Sites::start(2, Profile::Hf, Shape { bits_per_second: 300, round_trip: Duration::from_secs(4) })?;
+    let mut sites = Sites::start(2, Profile::Hf, Shape::HF)?;
     let join = sites.join(USERS_PER_SITE, Duration::from_mins(10))?;
     let traffic = sites.link().traffic();
     let talk = sites.converse(21, Duration::from_secs(15), Text::Prose, Duration::from_mins(3))?;
@@ -150,7 +148,7 @@ fn at_300_bits_per_second() -> Result<Vec<Bound>> {
 }
 
 fn at_75_bits_per_second() -> Result<Vec<Bound>> {
-    let mut sites = Sites::start(2, Profile::Hf, Shape { bits_per_second: 75, round_trip: Duration::from_secs(20) })?;
+    let mut sites = Sites::start(2, Profile::Hf, Shape::new(75, Duration::from_secs(20)))?;
     let join = sites.join(5, Duration::from_mins(30))?;
     let traffic = sites.link().traffic();
     let talk = sites.converse(5, Duration::from_mins(1), Text::Prose, Duration::from_mins(10))?;
@@ -178,7 +176,7 @@ fn recovery(profile: Profile) -> Result<(f64, String)> {
         Ok(seconds) => Duration::from_secs(seconds.parse().context("OUTAGE_SECONDS must be a whole number")?),
         Err(_) => Duration::from_mins(10),
     };
-    let mut sites = Sites::start(2, profile, FAST)?;
+    let mut sites = Sites::start(2, profile, Shape::FAST)?;
     sites.join(USERS_PER_SITE, Duration::from_mins(5))?;
     sites.converse(2, Duration::ZERO, Text::Prose, Duration::from_secs(30))?;
     sites.link().cut();
@@ -218,8 +216,7 @@ mod system {
     /// Retransmitted segments count as payload, so the limit also shows that the kernel sends few duplicates.
     #[test]
     fn two_sites_join_and_talk_at_2400_bits_per_second() -> Result<()> {
-        let mut sites =
-            Sites::start(2, Profile::Hf, Shape { bits_per_second: 2400, round_trip: Duration::from_secs(1) })?;
+        let mut sites = Sites::start(2, Profile::Hf, Shape::new(2400, Duration::from_secs(1)))?;
         sites.join(5, Duration::from_mins(2))?;
         sites.converse(2, Duration::ZERO, Text::Prose, Duration::from_mins(1))?;
         let traffic = sites.link().traffic();

@@ -24,7 +24,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use rustix::process::geteuid;
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 
-pub use shaped::{Shape, ShapedLink, Traffic};
+pub use shaped::{Medium, Shape, ShapedLink, Traffic};
 
 const PACKAGES: &str = "iproute2 util-linux";
 /// The directory in which iproute2 keeps named namespaces.

@@ -1,13 +1,16 @@
-//! A slow, full-duplex, point-to-point link between two hosts.
+//! A point-to-point link between two hosts, whose bearer and addresses can change.
 //!
-//! Each host gets a TUN device, and threads of this process relay the IP packets between the two. The hosts' own TCP
+//! Each host gets a TUN device, and a thread of this process relays the IP packets between the two. The hosts' own TCP
 //! stacks therefore experience the link's rate and delay, and their headers and retransmissions use up its capacity. A
 //! TCP proxy would hide both effects.
 
+mod medium;
+mod packet;
+
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::net::Ipv4Addr;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -15,29 +18,14 @@ use anyhow::{Context, Result, ensure};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use tun_rs::{DeviceBuilder, SyncDevice};
 
+pub use self::medium::{Medium, Shape};
+use self::packet::Packet;
 use crate::{Host, ip};
 
-/// The buffer in front of each direction, as in a modem. Packets that do not fit are dropped.
-const MAX_QUEUED_BYTES: u32 = 64 << 10;
-/// How often the relay threads check whether the link has been dropped.
+/// How often the relay thread checks whether the link has been dropped.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// If this variable is set, the relay prints every packet to standard error.
 const TRACE_VARIABLE: &str = "WARREN_LINK_TRACE";
-
-/// The capacity and delay of a [`ShapedLink`].
-#[derive(Clone, Copy, Debug)]
-pub struct Shape {
-    /// The rate of each direction. It applies to whole IP packets, including their headers.
-    pub bits_per_second: u32,
-    /// The propagation delay of both directions together. The time to transmit a packet is added to it.
-    pub round_trip: Duration,
-}
-
-impl Shape {
-    fn transmission_time(self, bytes: u32) -> Duration {
-        Duration::from_secs(8) * bytes / self.bits_per_second
-    }
-}
 
 /// The TCP traffic that the hosts have sent in both directions together, including retransmitted and dropped packets.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -63,21 +51,33 @@ impl Traffic {
 }
 
 /// A link that carries TCP over IPv4 between two hosts, beside their LAN. It stops when this value is dropped.
+///
+/// The first host, at end 0, has two addresses, like a hub. The second can be behind a NAT, like a ship.
 #[derive(Debug)]
-pub struct ShapedLink(Arc<Shared>);
-
-#[derive(Debug)]
-struct Shared {
-    shape: Shape,
-    addresses: [Ipv4Addr; 2],
-    created_at: Instant,
-    traffic: Mutex<Traffic>,
-    is_cut: AtomicBool,
-    is_stopped: AtomicBool,
+pub struct ShapedLink {
+    addresses: Addresses,
+    relay: Arc<Mutex<Relay>>,
 }
 
-/// A packet, and the time at which it reaches the other host.
-type InFlight = (Vec<u8>, Instant);
+/// The addresses of the link with this number. They exist only inside its two namespaces.
+#[derive(Clone, Copy, Debug)]
+struct Addresses(u8);
+
+impl Addresses {
+    /// From a documentation range (RFC 5737), like the next.
+    fn of(self, end: usize) -> Ipv4Addr {
+        Ipv4Addr::new(192, 0, 2, 4 * self.0 + [1, 2][end])
+    }
+
+    fn second(self) -> Ipv4Addr {
+        Ipv4Addr::new(198, 51, 100, self.0 + 1)
+    }
+
+    /// From the range of carrier-grade NAT (RFC 6598).
+    fn public(self, index: u8) -> Ipv4Addr {
+        Ipv4Addr::new(100, 64, self.0, index)
+    }
+}
 
 impl ShapedLink {
     /// The largest IP packet, in bytes.
@@ -86,7 +86,7 @@ impl ShapedLink {
     /// Connects two hosts. Further links of either host need [`Self::numbered`].
     ///
     /// # Errors
-    /// Fails if the rate is zero or a TUN device cannot be created.
+    /// Fails if a TUN device cannot be created.
     pub fn new(hosts: [&Host; 2], shape: Shape) -> Result<Self> {
         Self::numbered(0, hosts, shape)
     }
@@ -96,146 +96,176 @@ impl ShapedLink {
     /// # Errors
     /// Also fails if the number is too large or in use.
     pub fn numbered(number: u8, hosts: [&Host; 2], shape: Shape) -> Result<Self> {
-        let subnet = number.checked_mul(4).context("the number of a link must be below 64")?;
-        // The documentation range (RFC 5737). These addresses exist only inside the two namespaces.
-        let addresses = [1, 2].map(|end| Ipv4Addr::new(192, 0, 2, subnet + end));
+        ensure!(number < 64, "the number of a link must be below 64");
+        let addresses = Addresses(number);
         let name = format!("shaped{number}");
-        ensure!(shape.bits_per_second > 0, "the rate of a link must be positive");
-        let devices = [create_device(hosts[0], &name, addresses[0])?, create_device(hosts[1], &name, addresses[1])?];
-        let link = Self(Arc::new(Shared {
-            shape,
-            addresses,
-            created_at: Instant::now(),
-            traffic: Mutex::default(),
-            is_cut: AtomicBool::new(false),
-            is_stopped: AtomicBool::new(false),
-        }));
-        for end in 0..2 {
-            let (in_flight_tx, in_flight) = mpsc::channel();
-            let (shared, source) = (link.0.clone(), devices[end].clone());
-            thread::spawn(move || shared.transmit(end, &source, &in_flight_tx));
-            let (shared, destination) = (link.0.clone(), devices[1 - end].clone());
-            thread::spawn(move || shared.deliver(&in_flight, &destination));
+        let devices =
+            [create_device(hosts[0], &name, addresses.of(0))?, create_device(hosts[1], &name, addresses.of(1))?];
+        for (end, object, prefix) in [
+            (0, "addr", format!("{}/32", addresses.second())),
+            (1, "route", format!("{}/32", addresses.second())),
+            (0, "route", format!("{}/24", addresses.public(0))),
+        ] {
+            ip(&["-n", &hosts[end].0.name, object, "add", &prefix, "dev", &name])?;
         }
-        Ok(link)
+        let relay = Arc::new(Mutex::new(Relay {
+            addresses,
+            medium: Medium::new(shape, fastrand::u64(..)),
+            created_at: Instant::now(),
+            traffic: Traffic::default(),
+            is_cut: false,
+            is_traced: std::env::var_os(TRACE_VARIABLE).is_some(),
+            blocked: BTreeSet::new(),
+            public_index: None,
+        }));
+        let weak = Arc::downgrade(&relay);
+        thread::spawn(move || relay_packets(&weak, &devices));
+        Ok(Self { addresses, relay })
     }
 
     /// The address of the first (0) or second (1) host on this link.
     pub fn addr(&self, end: usize) -> Ipv4Addr {
-        self.0.addresses[end]
+        self.addresses.of(end)
+    }
+
+    /// Another address of the first host.
+    pub fn second_addr(&self) -> Ipv4Addr {
+        self.addresses.second()
+    }
+
+    /// Changes the bearer, which loses the packets in transit. Neither host is notified.
+    pub fn set_shape(&self, shape: Shape) {
+        lock(&self.relay).medium = Medium::new(shape, fastrand::u64(..));
     }
 
     /// Drops all packets silently, including those in flight, until [`ShapedLink::restore`] is called.
     pub fn cut(&self) {
-        self.0.is_cut.store(true, Ordering::Relaxed);
+        lock(&self.relay).is_cut = true;
     }
 
     /// Ends an outage. Neither host is notified.
     pub fn restore(&self) {
-        self.0.is_cut.store(false, Ordering::Relaxed);
+        lock(&self.relay).is_cut = false;
+    }
+
+    /// Drops the packets to and from one of the first host's addresses silently, until [`Self::unblock`] is called.
+    pub fn block(&self, addr: Ipv4Addr) {
+        lock(&self.relay).blocked.insert(addr);
+    }
+
+    /// Makes a blocked address reachable again.
+    pub fn unblock(&self, addr: Ipv4Addr) {
+        lock(&self.relay).blocked.remove(&addr);
+    }
+
+    /// Puts the second host behind a NAT with a new public address, and returns that address.
+    ///
+    /// The NAT accepts no incoming connection, and packets to its earlier addresses are dropped silently.
+    pub fn change_public_addr(&self) -> Ipv4Addr {
+        let mut relay = lock(&self.relay);
+        let index = relay.public_index.unwrap_or(0) % 254 + 1;
+        relay.public_index = Some(index);
+        self.addresses.public(index)
     }
 
     /// The traffic since the link was created.
     pub fn traffic(&self) -> Traffic {
-        *self.0.traffic()
+        lock(&self.relay).traffic
     }
 }
 
-impl Drop for ShapedLink {
-    fn drop(&mut self) {
-        self.0.is_stopped.store(true, Ordering::Relaxed);
-    }
+/// Everything between the two TUN devices.
+#[derive(Debug)]
+struct Relay {
+    addresses: Addresses,
+    medium: Medium,
+    created_at: Instant,
+    traffic: Traffic,
+    is_cut: bool,
+    is_traced: bool,
+    blocked: BTreeSet<Ipv4Addr>,
+    /// Selects the NAT's address, if there is a NAT.
+    public_index: Option<u8>,
 }
 
-impl Shared {
-    fn traffic(&self) -> MutexGuard<'_, Traffic> {
-        self.traffic.lock().unwrap_or_else(PoisonError::into_inner)
+impl Relay {
+    fn send(&mut self, from: usize, bytes: &[u8]) {
+        let Some(packet) = Packet::parse(bytes.to_vec()) else { return };
+        self.traffic.packets += 1;
+        self.traffic.ip_bytes += packet.ip_bytes();
+        self.traffic.payload_bytes += packet.payload_bytes();
+        let now = self.created_at.elapsed();
+        let description = self.is_traced.then(|| packet.to_string());
+        let is_queued = !self.is_cut && self.medium.send(from, packet.into_bytes(), now);
+        if let Some(description) = description {
+            eprintln!("{now:>9.2?} {description}, queue {}, dropped {}", self.medium.queued_bytes(from), !is_queued);
+        }
     }
 
-    /// Reads the packets that one host sends, counts them and schedules their arrival.
-    fn transmit(&self, end: usize, source: &SyncDevice, in_flight: &Sender<InFlight>) {
-        let trace = std::env::var_os(TRACE_VARIABLE).is_some();
-        let timeout = Timespec::try_from(POLL_INTERVAL).ok();
-        let mut buffer = [0; ShapedLink::MTU as usize];
-        let mut busy_until = Instant::now();
-        while !self.is_stopped.load(Ordering::Relaxed) {
-            if poll(&mut [PollFd::new(source, PollFlags::IN)], timeout.as_ref()) != Ok(1) {
-                continue;
-            }
-            let Ok(length) = source.recv(&mut buffer) else { return };
-            let Some(segment) = Segment::parse(&buffer[..length]) else { continue };
-            let mut traffic = self.traffic();
-            traffic.packets += 1;
-            traffic.ip_bytes += segment.ip_bytes;
-            traffic.payload_bytes += segment.payload_bytes;
-            drop(traffic);
-
-            let now = Instant::now();
-            let queued = busy_until.saturating_duration_since(now);
-            let is_dropped =
-                self.is_cut.load(Ordering::Relaxed) || queued > self.shape.transmission_time(MAX_QUEUED_BYTES);
-            if trace {
-                let (rate, at) = (self.shape.bits_per_second, now - self.created_at);
-                eprintln!("{rate} bit/s {at:>9.2?} from {end}: {segment:?}, queue {queued:.1?}, dropped {is_dropped}");
-            }
-            if !is_dropped {
-                busy_until = now + queued + self.shape.transmission_time(segment.ip_bytes);
-                in_flight.send((buffer[..length].to_vec(), busy_until + self.shape.round_trip / 2)).ok();
+    fn receive(&mut self, to: usize) -> Option<Vec<u8>> {
+        loop {
+            let bytes = self.medium.receive(to, self.created_at.elapsed())?;
+            if let Some(packet) = Packet::parse(bytes).and_then(|packet| self.route(to, packet)) {
+                return Some(packet.into_bytes());
             }
         }
     }
 
-    /// Passes each packet to the receiving host when it is due.
-    fn deliver(&self, in_flight: &Receiver<InFlight>, destination: &SyncDevice) {
-        while !self.is_stopped.load(Ordering::Relaxed) {
-            let (packet, due) = match in_flight.recv_timeout(POLL_INTERVAL) {
-                Ok(next) => next,
-                Err(RecvTimeoutError::Timeout) => continue,
-                Err(RecvTimeoutError::Disconnected) => return,
-            };
-            thread::sleep(due.saturating_duration_since(Instant::now()));
-            if !self.is_cut.load(Ordering::Relaxed) && destination.send(&packet).is_err() {
-                return;
-            }
+    /// Applies the outages and the NAT to a packet that has crossed the medium.
+    fn route(&self, to: usize, mut packet: Packet) -> Option<Packet> {
+        if self.is_cut || self.blocked.contains(&packet.source()) || self.blocked.contains(&packet.destination()) {
+            return None;
         }
+        let Some(public) = self.public_index.map(|index| self.addresses.public(index)) else { return Some(packet) };
+        if to == 0 {
+            packet.set_source(public);
+        } else if packet.destination() == public && !packet.opens_connection() {
+            packet.set_destination(self.addresses.of(1));
+        } else {
+            return None;
+        }
+        Some(packet)
+    }
+
+    fn time_to_deadline(&self) -> Option<Duration> {
+        Some(self.medium.next_deadline()?.saturating_sub(self.created_at.elapsed()))
     }
 }
 
-fn create_device(host: &Host, name: &str, addr: Ipv4Addr) -> Result<Arc<SyncDevice>> {
+fn lock(relay: &Mutex<Relay>) -> MutexGuard<'_, Relay> {
+    relay.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Returns when the link has been dropped, or a device has been removed.
+fn relay_packets(relay: &Weak<Mutex<Relay>>, devices: &[SyncDevice; 2]) -> std::io::Result<()> {
+    let mut buffer = [0; ShapedLink::MTU as usize];
+    while let Some(relay) = relay.upgrade() {
+        let mut relay = lock(&relay);
+        for (end, device) in devices.iter().enumerate() {
+            match device.recv(&mut buffer) {
+                Ok(length) => relay.send(end, &buffer[..length]),
+                Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+                Err(error) => return Err(error),
+            }
+            while let Some(packet) = relay.receive(end) {
+                device.send(&packet)?;
+            }
+        }
+        let timeout = relay.time_to_deadline().map_or(POLL_INTERVAL, |time| time.min(POLL_INTERVAL));
+        drop(relay);
+        let mut readable = devices.each_ref().map(|device| PollFd::new(device, PollFlags::IN));
+        // After an interruption, the loop polls again.
+        poll(&mut readable, Timespec::try_from(timeout).ok().as_ref()).ok();
+    }
+    Ok(())
+}
+
+fn create_device(host: &Host, name: &str, addr: Ipv4Addr) -> Result<SyncDevice> {
     let device = host.run(|| DeviceBuilder::new().name(name).build_sync())?;
     let device = device.context("cannot create a TUN device: this needs /dev/net/tun")?;
+    device.set_nonblocking(true)?;
     let (namespace, mtu) = (&host.0.name, ShapedLink::MTU.to_string());
     ip(&["-n", namespace, "addr", "add", &format!("{addr}/30"), "dev", name])?;
     ip(&["-n", namespace, "link", "set", "dev", name, "mtu", &mtu, "up"])?;
-    Ok(Arc::new(device))
-}
-
-/// The header fields of a TCP segment that the counters and the trace need.
-#[derive(Debug)]
-#[expect(dead_code, reason = "some fields appear only in the trace")]
-struct Segment {
-    ports: (u16, u16),
-    sequence: u32,
-    flags: u8,
-    ip_bytes: u32,
-    payload_bytes: u32,
-}
-
-impl Segment {
-    /// Returns `None` for any packet but TCP over IPv4, such as the kernel's IPv6 router solicitations.
-    fn parse(packet: &[u8]) -> Option<Self> {
-        const TCP: u8 = 6;
-        if packet.first()? >> 4 != 4 || *packet.get(9)? != TCP {
-            return None;
-        }
-        let tcp = packet.get(usize::from(packet[0] & 0xf) * 4..)?;
-        let payload = tcp.get(usize::from(tcp.get(12)? >> 4) * 4..)?;
-        Some(Self {
-            ports: (u16::from_be_bytes([tcp[0], tcp[1]]), u16::from_be_bytes([tcp[2], tcp[3]])),
-            sequence: u32::from_be_bytes([tcp[4], tcp[5], tcp[6], tcp[7]]),
-            flags: *tcp.get(13)?,
-            ip_bytes: u32::try_from(packet.len()).ok()?,
-            payload_bytes: u32::try_from(payload.len()).ok()?,
-        })
-    }
+    Ok(device)
 }

@@ -14,8 +14,6 @@ use super::sites::Profile;
 use super::{at_most, describe};
 use crate::{Bound, Limit};
 
-const AT_300: Shape = Shape { bits_per_second: 300, round_trip: Duration::from_secs(4) };
-const AT_9600: Shape = Shape { bits_per_second: 9600, round_trip: Duration::from_millis(600) };
 const FILE_BYTES: u32 = 1_000_000;
 /// A message is sent each time that this much more of the file has arrived.
 const BYTES_PER_MESSAGE: usize = 25_000;
@@ -26,7 +24,7 @@ const FAULT_DELAY: Duration = Duration::from_secs(4);
 
 pub fn preview() -> Result<Vec<Bound>> {
     let picture = photograph(4000, 3000);
-    run(Profile::Hf, AT_300, async |pair| {
+    run(Profile::Hf, Shape::HF, async |pair| {
         let file = pair.post("IMG_2041.jpg", &picture).await?;
         let bytes = pair.download(&file, "preview").await?.len();
         let traffic = pair.link.traffic().since(file.traffic_before);
@@ -38,7 +36,7 @@ pub fn preview() -> Result<Vec<Bound>> {
 pub fn rate_and_delay() -> Result<Vec<Bound>> {
     let size = file_bytes()?;
     let content = noise(size.try_into()?, 1);
-    run(Profile::Slow, AT_9600, async |pair| {
+    run(Profile::Slow, Shape::SATELLITE, async |pair| {
         let mut idle = Duration::MAX;
         for _ in 0..3 {
             idle = idle.min(pair.chat().await?);
@@ -56,7 +54,7 @@ pub fn rate_and_delay() -> Result<Vec<Bound>> {
         let traffic = pair.link.traffic().since(file.traffic_before);
         let share = Bound {
             label: "9,600 bit/s: a file's share of the link's rate",
-            ratio: f64::from(size) * 8.0 / time.as_secs_f64() / f64::from(AT_9600.bits_per_second),
+            ratio: f64::from(size) * 8.0 / time.as_secs_f64() / f64::from(Shape::SATELLITE.bits_per_second),
             limit: Limit::AtLeast(0.75),
             figures: format!("{size} bytes in {time:.0?}, {}", describe(traffic)),
         };
@@ -72,7 +70,7 @@ pub fn through_outages() -> Result<Vec<Bound>> {
     let size = file_bytes()?;
     let content = noise(size.try_into()?, 2);
     let outages = size / BYTES_PER_OUTAGE;
-    run(Profile::Slow, AT_9600, async |pair| {
+    run(Profile::Slow, Shape::SATELLITE, async |pair| {
         let file = pair.post("survey.bin", &content).await?;
         let mut pauses = Vec::new();
         for fault in 0..=outages {

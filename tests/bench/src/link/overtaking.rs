@@ -11,8 +11,7 @@ use super::sites::{Profile, Sent, Sites};
 use super::users::Text;
 use crate::Bound;
 
-const AT_300: Shape = Shape { bits_per_second: 300, round_trip: Duration::from_secs(4) };
-const AT_1200: Shape = Shape { bits_per_second: 1200, round_trip: Duration::from_secs(2) };
+const AT_1200: Shape = Shape::new(1200, Duration::from_secs(2));
 const HUB: usize = 0;
 const SHIP: usize = 1;
 const OTHER_SHIP: usize = 2;
@@ -25,14 +24,14 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(27);
 const UNDISTURBED_TIME: Duration = Duration::from_mins(1);
 
 pub fn urgent() -> Result<Vec<Bound>> {
-    let mut sites = connect(2, Profile::Hf, AT_300)?;
+    let mut sites = connect(2, Profile::Hf, Shape::HF)?;
     let backlog = Backlog::post(&mut sites, HUB, SHIP, 10_000)?;
     let (seconds, figures) = backlog.measure(&mut sites, HUB, SHIP, Text::Urgent)?;
     Ok(vec![at_most("300 bit/s: seconds for an urgent message", seconds, 20.0, figures)])
 }
 
 pub fn live_first() -> Result<Vec<Bound>> {
-    let mut sites = connect(2, Profile::HfLiveFirst, AT_300)?;
+    let mut sites = connect(2, Profile::HfLiveFirst, Shape::HF)?;
     let backlog = Backlog::post_during_outage(&mut sites, 10_000)?;
     let (seconds, figures) = backlog.measure(&mut sites, HUB, SHIP, Text::Prose)?;
     Ok(vec![at_most("300 bit/s: seconds for a message with LiveFirst", seconds, 30.0, figures)])
@@ -40,7 +39,7 @@ pub fn live_first() -> Result<Vec<Bound>> {
 
 /// The messages of a burst are new themselves, and compete with the measured ones.
 pub fn live_first_after_burst() -> Result<Vec<Bound>> {
-    let mut sites = connect(2, Profile::HfLiveFirst, AT_300)?;
+    let mut sites = connect(2, Profile::HfLiveFirst, Shape::HF)?;
     let backlog = Backlog::post(&mut sites, HUB, SHIP, 10_000)?;
     let (seconds, figures) = backlog.measure(&mut sites, HUB, SHIP, Text::Prose)?;
     Ok(vec![at_most("300 bit/s: the same, behind a burst", seconds, 30.0, figures)])

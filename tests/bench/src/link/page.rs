@@ -14,10 +14,9 @@ use self::pair::{HUB, Pair, SHIP, TIMEOUT};
 use self::user::User;
 use super::reconnect::block_on;
 use super::users::{CASTS, SENTENCES};
-use super::{FAST, SETTLE_TIME, at_most, describe, information};
+use super::{SETTLE_TIME, at_most, describe, information};
 use crate::Bound;
 
-const AT_300: Shape = Shape { bits_per_second: 300, round_trip: Duration::from_secs(4) };
 const BACKLOG: usize = 10_000;
 const SAMPLES: u32 = 7;
 /// Before each sample, the backlogs have the link to themselves for this long.
@@ -28,7 +27,7 @@ const MAX_SECONDS: f64 = 25.0;
 
 pub fn delays() -> Result<Vec<Bound>> {
     block_on(async {
-        let pair = Pair::start(AT_300).await?;
+        let pair = Pair::start(Shape::HF).await?;
         measure_delays(&pair).await.with_context(|| pair.report())
     })
 }
@@ -105,7 +104,7 @@ fn median(label: &'static str, mut delays: Vec<Duration>) -> Bound {
 /// Twenty people acknowledge five messages each. A ship gets only a summary of the hub's people, so the directions differ.
 pub fn bytes() -> Result<Vec<Bound>> {
     block_on(async {
-        let pair = Pair::start(FAST).await?;
+        let pair = Pair::start(Shape::FAST).await?;
         let [hub_user, ship_user] = pair.connect().await.with_context(|| pair.report())?;
         let mut hub = pair.join_all(HUB, 1).await?;
         hub.push(hub_user);

@@ -1,6 +1,0 @@
-//! System tests of the network namespace harness. They need root.
-
-mod system {
-    mod cable;
-    mod shaped;
-}
