@@ -3,9 +3,11 @@
 //! The nodes run in network namespaces, and use TLS over a [`ShapedLink`]. The figures depend on the link and not on
 //! the machine, so their bounds are absolute. The measurements mostly wait, and therefore all run at the same time.
 
+mod auto;
 mod files;
 mod overtaking;
 mod page;
+mod paired;
 mod reconnect;
 mod sites;
 mod users;
@@ -23,7 +25,12 @@ use crate::{Bound, Limit};
 /// The name that selects all measurements.
 const ALL: &str = "link";
 type Measurement = fn() -> Result<Vec<Bound>>;
-const MEASUREMENTS: [(&str, Measurement); 19] = [
+const MEASUREMENTS: [(&str, Measurement); 24] = [
+    ("link-auto", || Ok(auto::pairing_on_hf())),
+    ("link-auto", || Ok(auto::pairing_on_lossy_radio())),
+    ("link-auto", || Ok(auto::chat_beside_photograph())),
+    ("link-auto", || Ok(auto::fall_with_small_queue())),
+    ("link-auto", || Ok(auto::fall_with_large_queue())),
     ("link-bytes", compact_bytes),
     ("link-bytes", xml_bytes),
     ("link-300", at_300_bits_per_second),

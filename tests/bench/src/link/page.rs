@@ -1,8 +1,5 @@
 //! Measures an urgent message on its way to a person without a client, and the acknowledgement on its way back.
 
-mod pair;
-mod user;
-
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
@@ -10,8 +7,7 @@ use tokio::time::{sleep, timeout};
 use warren_test_netns::Shape;
 use warren_testkit::real::ntfy::Subscriber;
 
-use self::pair::{HUB, Pair, SHIP, TIMEOUT};
-use self::user::User;
+use super::paired::{HUB, Pair, SHIP, Setup, TIMEOUT, User};
 use super::reconnect::block_on;
 use super::users::{CASTS, SENTENCES};
 use super::{SETTLE_TIME, at_most, describe, information};
@@ -27,7 +23,7 @@ const MAX_SECONDS: f64 = 25.0;
 
 pub fn delays() -> Result<Vec<Bound>> {
     block_on(async {
-        let pair = Pair::start(Shape::HF).await?;
+        let pair = Pair::start(Setup::Paging, Shape::HF).await?;
         measure_delays(&pair).await.with_context(|| pair.report())
     })
 }
@@ -104,7 +100,7 @@ fn median(label: &'static str, mut delays: Vec<Duration>) -> Bound {
 /// Twenty people acknowledge five messages each. A ship gets only a summary of the hub's people, so the directions differ.
 pub fn bytes() -> Result<Vec<Bound>> {
     block_on(async {
-        let pair = Pair::start(Shape::FAST).await?;
+        let pair = Pair::start(Setup::Paging, Shape::FAST).await?;
         let [hub_user, ship_user] = pair.connect().await.with_context(|| pair.report())?;
         let mut hub = pair.join_all(HUB, 1).await?;
         hub.push(hub_user);

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use warren_testkit::direct::DirectClient;
 use warren_xmpp::ns;
 
-use super::pair::TIMEOUT;
+use super::TIMEOUT;
 use crate::link::users::{SENTENCES, URGENT_HEADER};
 
 /// The user answers no pings, so it sends whitespace to stay connected.

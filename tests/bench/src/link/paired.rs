@@ -1,4 +1,6 @@
-//! A hub and a ship that are paired with the profile `HF` over a shaped link. The ship posts to a real ntfy server.
+//! A hub and a ship that are paired over a shaped link.
+
+mod user;
 
 use std::ffi::OsString;
 use std::net::SocketAddr;
@@ -15,7 +17,7 @@ use warren_testkit::node::binary;
 use warren_testkit::peers::{Child, Dns};
 use warren_testkit::real::ntfy::{Ntfy, Subscriber};
 
-use super::user::User;
+pub use self::user::User;
 use crate::link::sites::{S2S_PORT, start_node};
 use crate::link::users::{CASTS, Cast};
 
@@ -29,6 +31,14 @@ const ROOM: &str = "ops";
 const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/>\
                     <presence-on-request xmlns='urn:warren:members:0'/><stay-listed xmlns='urn:warren:members:0'/></x>";
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Setup {
+    /// As in the guide: the sites store files and are paired without a profile. The ship is behind a NAT.
+    Default,
+    /// The profile is `HF`, and the ship posts to a real ntfy server.
+    Paging,
+}
+
 struct Site {
     node: Child,
     cast: &'static Cast,
@@ -37,11 +47,11 @@ struct Site {
 }
 
 impl Site {
-    async fn start(index: usize, host: Host, dir: &TempDir, dns: &Dns, ntfy: &Ntfy) -> Result<Self> {
+    async fn start(index: usize, host: Host, dir: &TempDir, dns: &Dns, manifests: &str) -> Result<Self> {
         let cast = &CASTS[index];
         let dir = dir.path().join(cast.home);
         std::fs::create_dir_all(dir.join("manifests"))?;
-        std::fs::write(dir.join("manifests/site.yaml"), manifests(index, ntfy))?;
+        std::fs::write(dir.join("manifests/site.yaml"), manifests)?;
         let flags = [format!("--c2s={}:{C2S_PORT}", host.addr()), format!("--http={}:{HTTP_PORT}", host.addr())];
         let node = start_node(&host, &dir, cast, dns.addr(), None, &flags.map(OsString::from)).await?;
         Ok(Self { node, cast, host, dir })
@@ -73,25 +83,33 @@ impl Site {
 pub struct Pair {
     sites: [Site; 2],
     pub link: ShapedLink,
-    ntfy: Ntfy,
+    /// The start of `peer join`.
+    pub joined_at: Instant,
+    ntfy: Option<Ntfy>,
     _dns: Dns,
     _dir: TempDir,
 }
 
 impl Pair {
     /// Needs root.
-    pub async fn start(shape: Shape) -> Result<Self> {
+    pub async fn start(setup: Setup, shape: Shape) -> Result<Self> {
         let dir = tempfile::tempdir()?;
         let lan = Lan::new()?;
         let dns = Dns::start_at(lan.addr()).await?;
-        let ntfy = Ntfy::start_at(lan.addr()).await?;
-        let hub = Site::start(HUB, lan.add_host()?, &dir, &dns, &ntfy).await?;
-        let ship = Site::start(SHIP, lan.add_host()?, &dir, &dns, &ntfy).await?;
+        let ntfy = if setup == Setup::Paging { Some(Ntfy::start_at(lan.addr()).await?) } else { None };
+        let hub = Site::start(HUB, lan.add_host()?, &dir, &dns, &manifests(HUB, setup, None)).await?;
+        let ship = Site::start(SHIP, lan.add_host()?, &dir, &dns, &manifests(SHIP, setup, ntfy.as_ref())).await?;
         let link = ShapedLink::new([&hub.host, &ship.host], shape)?;
         let address = format!("--address={}:{S2S_PORT}", link.addr(HUB));
-        let code = hub.command(&["peer", "invite", ship.cast.home, &address, "--all-rooms", "--profile=hf"]).await?;
+        let mut invite = vec!["peer", "invite", ship.cast.home, &address, "--all-rooms"];
+        match setup {
+            Setup::Default => _ = link.change_public_addr(),
+            Setup::Paging => invite.push("--profile=hf"),
+        }
+        let code = hub.command(&invite).await?;
+        let joined_at = Instant::now();
         ship.command(&["peer", "join", code.trim()]).await?;
-        Ok(Self { sites: [hub, ship], link, ntfy, _dns: dns, _dir: dir })
+        Ok(Self { sites: [hub, ship], link, joined_at, ntfy, _dns: dns, _dir: dir })
     }
 
     /// Turns ntfy on at a user's account page, and subscribes to the topic that it shows.
@@ -103,7 +121,8 @@ impl Pair {
         site.request("POST", "/account", cookie, "ntfy=on").await?;
         let page = site.request("GET", "/account", cookie, "").await?.text();
         let topic = page.split_once("id=\"ntfy-topic\"").and_then(|(_, rest)| rest.split(['>', '<']).nth(1));
-        self.ntfy.subscribe(topic.with_context(|| format!("the account page has no topic: {page}"))?).await
+        let ntfy = self.ntfy.as_ref().context("this setup has no ntfy server")?;
+        ntfy.subscribe(topic.with_context(|| format!("the account page has no topic: {page}"))?).await
     }
 
     /// Joins the first user of each site, and returns once a message has crossed the link in each direction.
@@ -146,13 +165,35 @@ impl Pair {
         Ok(users)
     }
 
+    /// Has the hub's user post a file, and the ship's user request its original. Returns the file's path on the ship.
+    pub async fn request_file(&self, users: &mut [User; 2], name: &str, content: &[u8]) -> Result<String> {
+        let hub = &self.sites[HUB];
+        let connector = Connector::plain(hub.addr(C2S_PORT), hub.cast.home);
+        let mut uploader = connector.login(&hub.cast.nicks[0].to_lowercase(), PASSWORD).await?;
+        let slot = uploader.request_slot(name, content.len()).await?;
+        let response = request_at(hub.addr(HTTP_PORT), "PUT", &slot.put, &[], content).await?;
+        ensure!(response.status == 201, "the upload failed: {}", response.text());
+        let url = slot.get;
+        let id = users[HUB].post(&format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")).await?;
+        users[SHIP].wait_for_id(&id).await?;
+        let path = url.strip_prefix(&format!("https://{}", hub.cast.home)).context("the file is on another host")?;
+        self.sites[SHIP].request("POST", path, "", "").await?;
+        Ok(path.to_owned())
+    }
+
+    /// Returns how much of a file's original the ship has.
+    pub async fn received_bytes(&self, path: &str) -> Result<u64> {
+        let status = self.sites[SHIP].request("GET", &format!("{path}?status"), "", "").await?.json()?;
+        Ok(status["variants"]["original"]["received"].as_u64().unwrap_or(0))
+    }
+
     pub fn report(&self) -> String {
         self.sites.iter().map(|site| site.node.report()).collect()
     }
 }
 
 /// The settings of `init`, with rate limits that let a user post a backlog at once.
-fn manifests(site: usize, ntfy: &Ntfy) -> String {
+fn manifests(site: usize, setup: Setup, ntfy: Option<&Ntfy>) -> String {
     let Cast { home, nicks, .. } = &CASTS[site];
     let accounts = nicks.map(|nick| format!("{}:{PASSWORD}", nick.to_lowercase())).join("\n");
     let rest = if site == HUB {
@@ -164,8 +205,9 @@ metadata: {{name: {ROOM}}}
 spec: {{serviceRef: {{name: chat}}, config: {{anonymity: NonAnonymous}}, federation: {{jidExposure: Real}}}}"
         )
     } else {
-        format!("    notifications: {{ntfy: {{url: '{}'}}}}", ntfy.url())
+        ntfy.map(|ntfy| format!("    notifications: {{ntfy: {{url: '{}'}}}}", ntfy.url())).unwrap_or_default()
     };
+    let files = if setup == Setup::Default { "files: {enabled: true, maxFileBytes: 100Mi}" } else { "" };
     format!(
         "apiVersion: v1
 kind: Secret
@@ -180,6 +222,7 @@ spec:
   homeDomains: [{home}]
   archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
   transport: {{s2s: {{}}}}
+  {files}
   limits: {{messagesPerSecond: 10000, stanzasPerSecond: 10000, bytesPerSecond: 4000000, sentBytesPerSecond: 100000000}}
   clients:
     domain: {home}
