@@ -49,7 +49,7 @@ fn half_duplex_link_sends_a_burst_in_one_turn() {
 #[test]
 fn lost_packets_use_the_link_too() {
     let shape = Shape { loss_percent: 5, queue_bytes: 200_000, ..SHAPE };
-    let arrivals = arrivals(shape, &[(0, 0); 2000]);
+    let arrivals = arrivals(shape, &vec![(0, 0); 2000]);
     assert!((1860..1940).contains(&arrivals.len()), "{} packets arrived", arrivals.len());
     assert!(arrivals.last().is_some_and(|(second, _)| *second > 1995));
 }
