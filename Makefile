@@ -27,7 +27,7 @@ export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: release-build run-build sim-build bench-build sites-bench-build test-run
+.PHONY: release-build run-build sim-build fuzz-build bench-build sites-bench-build test-run
 .PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
@@ -204,9 +204,13 @@ sim-build:
 sim: sim-build   ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
 	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery --reactions) $(if $(SIM_FILES),--files) $(if $(SIM_SWARM),--swarm) $(SIM_FLAGS)
 
-fuzz: export PATH := $(PATH):$(abspath $(TARGET))/cargo-fuzz/bin
-fuzz:            ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs a C++ compiler; installs cargo-fuzz into target)
+FUZZ_FLAGS = $(if $(filter dev,$(PROFILE)),--dev) --fuzz-dir tests/fuzz -s none
+fuzz fuzz-build: export PATH := $(PATH):$(abspath $(TARGET))/cargo-fuzz/bin
+fuzz-build:
 	@command -v cargo-fuzz >/dev/null || $(CARGO) install cargo-fuzz --version 0.13.2 --locked --root $(TARGET)/cargo-fuzz
+	RUSTC_BOOTSTRAP=1 $(CARGO) fuzz build $(FUZZ_FLAGS)
+
+fuzz: fuzz-build ## Fuzz the codec, S2S and client streams, compact link and mesh frames for SECONDS each (needs a C++ compiler; installs cargo-fuzz into target)
 	for target in codec wire incoming outgoing compact web client account; do \
-	  RUSTC_BOOTSTRAP=1 $(CARGO) fuzz run $(if $(filter dev,$(PROFILE)),--dev) --fuzz-dir tests/fuzz $$target -s none -- -max_total_time=$(SECONDS) -rss_limit_mb=1024 -timeout=10 || exit 1; \
+	  RUSTC_BOOTSTRAP=1 $(CARGO) fuzz run $(FUZZ_FLAGS) $$target -- -max_total_time=$(SECONDS) -rss_limit_mb=1024 -timeout=10 || exit 1; \
 	done
