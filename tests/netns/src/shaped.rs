@@ -64,7 +64,7 @@ pub struct ShapedLink {
 struct Addresses(u8);
 
 impl Addresses {
-    /// From a documentation range (RFC 5737), like the next.
+    /// This address and the second one are from the ranges for documentation (RFC 5737).
     fn of(self, end: usize) -> Ipv4Addr {
         Ipv4Addr::new(192, 0, 2, 4 * self.0 + [1, 2][end])
     }
@@ -119,7 +119,11 @@ impl ShapedLink {
             public_index: None,
         }));
         let weak = Arc::downgrade(&relay);
-        thread::spawn(move || relay_packets(&weak, &devices));
+        thread::spawn(move || {
+            if let Err(error) = relay_packets(&weak, &devices) {
+                eprintln!("the link {name} has stopped relaying packets: {error}");
+            }
+        });
         Ok(Self { addresses, relay })
     }
 

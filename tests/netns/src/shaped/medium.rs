@@ -90,7 +90,7 @@ impl Medium {
         Some(packet)
     }
 
-    /// The time at which [`Self::receive`] is next due for both ends, unless a packet is sent earlier.
+    /// When to call [`Self::receive`] again for both ends. Sending a packet can make this time earlier.
     pub fn next_deadline(&self) -> Option<Duration> {
         let arrivals = self.directions.iter().filter_map(|direction| Some(direction.in_flight.front()?.0));
         arrivals.chain(self.next_transmission().map(|(start, _)| start)).min()
