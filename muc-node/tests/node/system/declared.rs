@@ -120,7 +120,7 @@ async fn unused_declared_rooms_use_little_memory() {
     );
     let unused = heap_bytes(&node).saturating_sub(baseline_heap) / (rooms - baseline_rooms) as u64;
     warren_testkit::figure!("an unused room takes {unused} bytes");
-    assert!(unused < 3 << 10, "an unused room takes {unused} bytes");
+    assert!(unused < 2560, "an unused room takes {unused} bytes");
     if full.is_some_and(|rooms| rooms <= 100_000) {
         assert!(
             resident <= 256 << 20 && startup_time <= Duration::from_secs(5) && apply_time <= Duration::from_secs(3)
