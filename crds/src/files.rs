@@ -42,7 +42,8 @@ pub struct PeerFilesSpec {
     #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
     pub quota_bytes: Option<i64>,
     /// The size up to which a file is fetched at once. A larger one is fetched when a user asks for it. 0 to 4Gi.
-    /// Default: 32Ki with the profile HF, 1Mi with Slow, and otherwise the MucService's files.maxFileBytes.
+    /// Default: what arrives within two minutes with the profile Auto, 32Ki with HF, 1Mi with Slow, and otherwise the
+    /// MucService's files.maxFileBytes.
     #[schemars(range(min = 0), transform = units::bytes_schema)]
     #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
     pub auto_fetch_bytes: Option<i64>,

@@ -82,13 +82,21 @@ pub struct FederationPeerSpec {
     #[serde(default)]
     pub flavour: FlavourSpec,
 
-    /// The type of network link to the peer. Normal (default): an ordinary internet connection. Slow: a radio or
-    /// satellite link of a few kilobits per second. HF: a radio link of 75 to 2,400 bit/s, with round trips of up to
-    /// 30s. Slow and HF links carry only joins, leaves and messages, without presence show and status, typing
-    /// notifications or avatars, and their timers have longer defaults. Two Warren sites in S2S mode use a compact
-    /// encoding on them instead of XML. Set the same profile on both sites.
+    /// The type of network link to the peer. Auto, which pairing writes: the sites measure the link, from 300 bit/s
+    /// upwards, and behave as with Normal or Slow. It needs two Warren sites in S2S mode. Normal (default): an ordinary
+    /// internet connection. Slow: a radio or satellite link of a few kilobits per second. HF: a radio link of 75 to 2,400
+    /// bit/s, with round trips of up to 30s. Slow and HF links carry only joins, leaves and messages, without presence
+    /// show and status, typing notifications or avatars, and their timers have longer defaults. Two Warren sites in S2S
+    /// mode use a compact encoding on them instead of XML. Set the same profile on both sites.
     #[serde(default)]
     pub profile: LinkProfile,
+
+    /// The estimated IP bytes of both directions that the compact link may carry per day in UTC, such as 20M. Beyond
+    /// it, files wait for the next day, and chat continues. It is enough to set it on one site. At least 1M with the
+    /// profile Auto, 4M with Normal, and otherwise 300k, which the keepalives need. Default: no limit.
+    #[schemars(range(min = 0), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
+    pub daily_budget_bytes: Option<i64>,
 
     /// Uses the compact link with the profile Normal too. One connection then carries both directions, so with
     /// certificates only one site needs an open port. Set it on both sites, which must run Warren in S2S mode. Paired
@@ -99,16 +107,18 @@ pub struct FederationPeerSpec {
     /// What the downstream site learns about the occupants of other sites. Full (default): every join and leave.
     /// Summary: their total, at most once a minute, and each occupant who writes; the others are listed on request.
     /// Summary applies if either of two Warren sites sets it. The upstream site always learns of all occupants.
+    /// With the profile Auto, the default is Summary while the link is slow.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub presence: Option<PeerPresence>,
 
     /// The order of messages while a backlog crosses the link. InOrder (default): only urgent messages pass the
     /// backlog. LiveFirst: every new message does, and the backlog arrives behind it, marked as late. LiveFirst applies
-    /// if either of two Warren sites sets it.
+    /// if either of two Warren sites sets it. With the profile Auto, the default is LiveFirst while the link is slow.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub catch_up: Option<CatchUp>,
 
-    /// Timeouts for the peerings with this peer.
+    /// Timeouts for the peerings with this peer. With the profile Auto, the defaults are those of Slow while the link is
+    /// slow.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub timers: Option<PeerTimersSpec>,
 
@@ -219,13 +229,15 @@ pub struct FederationPeerSpec {
     pub jid_exposure: Option<JidExposureSpec>,
 }
 
-/// Normal: an ordinary internet connection. Slow: a link of a few kilobits per second. HF: 75 to 2,400 bit/s.
+/// Normal: an ordinary internet connection. Slow: a link of a few kilobits per second. HF: 75 to 2,400 bit/s. Auto:
+/// measured.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum LinkProfile {
     #[default]
     Normal,
     Slow,
     HF,
+    Auto,
 }
 
 /// Full: every join and leave crosses the link. Summary: a total, and only the occupants who write.

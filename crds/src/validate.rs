@@ -8,6 +8,7 @@ mod clients;
 mod common;
 mod deprecated;
 mod files;
+mod link;
 mod notifications;
 mod pairing;
 mod peer;

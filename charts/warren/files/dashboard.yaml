@@ -19,6 +19,8 @@
 - [Age of the oldest waiting entry, s, "max by (job, namespace, app_kubernetes_io_instance, peer) (warren_peer_backlog_age_seconds)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}} {{peer}}"]
 - [Traffic to peers, Bps, "sum by (job, namespace, app_kubernetes_io_instance, peer) (rate(warren_peer_sent_bytes_total[$__rate_interval]))", "{{namespace}} {{app_kubernetes_io_instance}} {{job}} {{peer}}"]
 - [Traffic from peers, Bps, "sum by (job, namespace, app_kubernetes_io_instance, peer) (rate(warren_peer_received_bytes_total[$__rate_interval]))", "{{namespace}} {{app_kubernetes_io_instance}} {{job}} {{peer}}"]
+- [Rate of each link, bps, "8 * max by (job, namespace, app_kubernetes_io_instance, peer) (warren_peer_link_bearer_bytes_per_second)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}} {{peer}}"]
+- [Bytes on each link today, decbytes, "max by (job, namespace, app_kubernetes_io_instance, peer) (warren_peer_link_today_bytes)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}} {{peer}}"]
 - [File quota in use, percentunit, "max by (job, namespace, app_kubernetes_io_instance) (warren_files_used_bytes / warren_files_quota_bytes)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}}"]
 - [Files waiting to arrive, short, "max by (job, namespace, app_kubernetes_io_instance, peer) (warren_peer_files_waiting)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}} {{peer}}"]
 - [Unreachable domains, short, "max by (job, namespace, app_kubernetes_io_instance, kind, scope) (warren_unreachable_domains)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}} {{kind}} ({{scope}})"]

@@ -5,14 +5,15 @@ use std::ops::RangeInclusive;
 
 use warren_model::backlog::BacklogLimits;
 use warren_model::{
-    AuthMethod, Endpoint, FlavourHint, PeerConfig, PeerRooms, PeerStreams, PeerTimers, RemotePolicy, Vouch,
+    AuthMethod, Endpoint, FastSettings, FlavourHint, PeerConfig, PeerRooms, PeerStreams, PeerTimers, RemotePolicy,
+    Vouch,
 };
 
 use super::common::{
     GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, duration, invalid_host_remedy,
     limits, localpart,
 };
-use super::{ValidationContext, deprecated, files, name, namespace, pairing, standby};
+use super::{ValidationContext, deprecated, files, link, name, namespace, pairing, standby};
 use crate::peer::{
     BacklogSpec, CatchUp, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec,
     RemoteKick, RemoteModeration, VouchSpec,
@@ -51,10 +52,18 @@ pub(super) fn check(
     let remote = remote_policy(spec.remote_kick, spec.remote_moderation, None);
     let default_timers = match spec.profile {
         LinkProfile::Normal => PeerTimers::default(),
-        LinkProfile::Slow => PeerTimers::SLOW,
+        LinkProfile::Slow | LinkProfile::Auto => PeerTimers::SLOW,
         LinkProfile::HF => PeerTimers::HF,
     };
+    let is_auto = spec.profile == LinkProfile::Auto;
+    let auto = is_auto.then(|| FastSettings {
+        // The same fields are checked below.
+        timers: timers(spec.timers.as_ref(), PeerTimers::default(), &mut Findings::new(finding.resource.clone())),
+        presence_summary: spec.presence == Some(PeerPresence::Summary),
+        live_first: spec.catch_up == Some(CatchUp::LiveFirst),
+    });
     let timers = timers(spec.timers.as_ref(), default_timers, finding);
+    let daily_budget_bytes = link::check(object, context, finding);
     let limits = limits("spec.limits", spec.limits.as_ref(), finding);
     let backlog = backlog(spec.backlog.as_ref(), finding);
     let files = files::peer(object, context, finding);
@@ -75,8 +84,10 @@ pub(super) fn check(
         timers,
         slow: spec.profile != LinkProfile::Normal,
         hf: spec.profile == LinkProfile::HF,
-        presence_summary: spec.presence == Some(PeerPresence::Summary),
-        live_first: spec.catch_up == Some(CatchUp::LiveFirst),
+        auto,
+        daily_budget_bytes,
+        presence_summary: spec.presence.map_or(is_auto, |presence| presence == PeerPresence::Summary),
+        live_first: spec.catch_up.map_or(is_auto, |order| order == CatchUp::LiveFirst),
         limits,
         backlog,
         files,

@@ -291,7 +291,7 @@ fn file_limits_of_a_peer_default_to_those_of_its_profile() {
         ("profile: HF, files: {autoFetchBytes: 0, quotaBytes: 1Gi}", [0, 1 << 30]),
     ] {
         let peer = configs(["files: {enabled: true}", spec, ""]).1;
-        assert_eq!([files.auto_fetch_bytes(&peer), files.peer_quota(&peer).owner_bytes], expected, "{spec}");
+        assert_eq!([files.auto_fetch_bytes(&peer, None), files.peer_quota(&peer).owner_bytes], expected, "{spec}");
     }
 }
 

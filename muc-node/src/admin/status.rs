@@ -7,6 +7,7 @@ mod domains;
 pub(crate) mod files;
 pub(crate) mod fleet;
 pub(crate) mod identity;
+pub(crate) mod links;
 pub(crate) mod monitor;
 mod node;
 mod peers;

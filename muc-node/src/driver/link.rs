@@ -124,14 +124,15 @@ impl Driver {
     }
 
     /// Pings the peer sites that have an active peering, because a quiet room would notice neither an outage nor its
-    /// end. A site on a slow link is pinged only while a peering is down, because its bandwidth is scarce.
+    /// end. A site on a slow link is pinged only while a peering is down, because its bandwidth is scarce. So is one with
+    /// the profile `Auto`, whose keepalives reveal an outage.
     pub(super) fn probe_peers(&mut self, sample: &Sample, now: Now) {
         for (peer, states) in sample.peers.iter().map(|peer| (&peer.summary, &peer.states)) {
             let Some(config) = self.node.site().peers.get(&*peer.domain) else { continue };
             let is_lost = states.contains_key(&PeeringState::Unreachable);
             let interval = match (config.slow, is_lost) {
                 (false, true) => LOST_PEER_PROBE_INTERVAL,
-                (false, false) if peer.joined > 0 => PEER_PROBE_INTERVAL,
+                (false, false) if peer.joined > 0 && config.auto.is_none() => PEER_PROBE_INTERVAL,
                 (true, true) => config.timers.ack_timeout,
                 _ => continue,
             };

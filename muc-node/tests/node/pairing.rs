@@ -4,6 +4,7 @@ mod all_sites;
 mod guards;
 mod hub_change;
 mod identity;
+mod link;
 mod members;
 mod site_loss;
 mod standby;

@@ -39,14 +39,17 @@ enum Link {
     Slow,
     /// The compact link at 300 to 2,400 bit/s.
     Hf,
+    /// The compact link on a bearer that changes between slow and fast.
+    Auto,
 }
 
 impl Link {
-    fn profile(self) -> LinkProfile {
+    fn apply_to(self, plan: Plan) -> Plan {
         match self {
-            Self::Normal => LinkProfile::Normal,
-            Self::Slow => LinkProfile::Slow,
-            Self::Hf => LinkProfile::Hf,
+            Self::Normal => plan.with_link(LinkProfile::Normal),
+            Self::Slow => plan.with_link(LinkProfile::Slow),
+            Self::Hf => plan.with_link(LinkProfile::Hf),
+            Self::Auto => plan.with_changing_bearer(),
         }
     }
 
@@ -56,6 +59,7 @@ impl Link {
             Self::Normal => "",
             Self::Slow => " --link slow",
             Self::Hf => " --link hf",
+            Self::Auto => " --link auto",
         }
     }
 }
@@ -132,7 +136,7 @@ impl Args {
             delivery: self.delivery,
             reactions: self.reactions,
             files: self.files,
-            ..plan.with_link(self.link.profile())
+            ..self.link.apply_to(plan)
         };
         if self.direct { plan.with_direct_users() } else { plan }
     }

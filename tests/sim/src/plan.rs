@@ -138,6 +138,8 @@ pub struct CompactPlan {
     pub cuts_end: Micros,
     /// The additional time that the system gets to settle, because the profile has longer timeouts.
     pub settle_time: Micros,
+    /// The profile is `Auto`. Until `cuts_end`, the bearer changes between the one above and a fast one.
+    pub is_auto: bool,
 }
 
 /// The additional time for a recovery that has to be repeated with more trust.
@@ -216,8 +218,17 @@ impl Plan {
             cuts_start: 0,
             cuts_end: self.faults_end + cuts_for,
             settle_time,
+            is_auto: false,
         });
         self
+    }
+
+    /// Selects the profile `Auto`, on a bearer that changes between slow and fast.
+    #[must_use]
+    pub fn with_changing_bearer(self) -> Self {
+        let mut plan = self.with_link(LinkProfile::Slow);
+        plan.compact = plan.compact.map(|compact| CompactPlan { is_auto: true, ..compact });
+        plan
     }
 
     /// Adds users who connect directly. The database then does not fail over, because that loses acknowledged commits.

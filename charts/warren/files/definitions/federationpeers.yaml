@@ -243,7 +243,7 @@ spec:
                 description: |-
                   The order of messages while a backlog crosses the link. InOrder (default): only urgent messages pass the
                   backlog. LiveFirst: every new message does, and the backlog arrives behind it, marked as late. LiveFirst applies
-                  if either of two Warren sites sets it.
+                  if either of two Warren sites sets it. With the profile Auto, the default is LiveFirst while the link is slow.
                 enum:
                 - InOrder
                 - LiveFirst
@@ -257,6 +257,16 @@ spec:
                   sites and the other profiles always use that link. Default false.
                 nullable: true
                 type: boolean
+              dailyBudgetBytes:
+                description: |-
+                  The estimated IP bytes of both directions that the compact link may carry per day in UTC, such as 20M. Beyond
+                  it, files wait for the next day, and chat continues. It is enough to set it on one site. At least 1M with the
+                  profile Auto, 4M with Normal, and otherwise 300k, which the keepalives need. Default: no limit.
+                maxLength: 32
+                minimum: 0.0
+                nullable: true
+                pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                x-kubernetes-int-or-string: true
               direction:
                 description: |-
                   Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
@@ -321,7 +331,8 @@ spec:
                   autoFetchBytes:
                     description: |-
                       The size up to which a file is fetched at once. A larger one is fetched when a user asks for it. 0 to 4Gi.
-                      Default: 32Ki with the profile HF, 1Mi with Slow, and otherwise the MucService's files.maxFileBytes.
+                      Default: what arrives within two minutes with the profile Auto, 32Ki with HF, 1Mi with Slow, and otherwise the
+                      MucService's files.maxFileBytes.
                     maxLength: 32
                     minimum: 0.0
                     nullable: true
@@ -402,6 +413,7 @@ spec:
                   What the downstream site learns about the occupants of other sites. Full (default): every join and leave.
                   Summary: their total, at most once a minute, and each occupant who writes; the others are listed on request.
                   Summary applies if either of two Warren sites sets it. The upstream site always learns of all occupants.
+                  With the profile Auto, the default is Summary while the link is slow.
                 enum:
                 - Full
                 - Summary
@@ -411,15 +423,17 @@ spec:
               profile:
                 default: Normal
                 description: |-
-                  The type of network link to the peer. Normal (default): an ordinary internet connection. Slow: a radio or
-                  satellite link of a few kilobits per second. HF: a radio link of 75 to 2,400 bit/s, with round trips of up to
-                  30s. Slow and HF links carry only joins, leaves and messages, without presence show and status, typing
-                  notifications or avatars, and their timers have longer defaults. Two Warren sites in S2S mode use a compact
-                  encoding on them instead of XML. Set the same profile on both sites.
+                  The type of network link to the peer. Auto, which pairing writes: the sites measure the link, from 300 bit/s
+                  upwards, and behave as with Normal or Slow. It needs two Warren sites in S2S mode. Normal (default): an ordinary
+                  internet connection. Slow: a radio or satellite link of a few kilobits per second. HF: a radio link of 75 to 2,400
+                  bit/s, with round trips of up to 30s. Slow and HF links carry only joins, leaves and messages, without presence
+                  show and status, typing notifications or avatars, and their timers have longer defaults. Two Warren sites in S2S
+                  mode use a compact encoding on them instead of XML. Set the same profile on both sites.
                 enum:
                 - Normal
                 - Slow
                 - HF
+                - Auto
                 type: string
               remoteKick:
                 description: |-
@@ -618,7 +632,9 @@ spec:
                 - message: "set exactly one of localparts and all: true"
                   rule: has(self.localparts) != (has(self.all) && self.all)
               timers:
-                description: Timeouts for the peerings with this peer.
+                description: |-
+                  Timeouts for the peerings with this peer. With the profile Auto, the defaults are those of Slow while the link is
+                  slow.
                 nullable: true
                 properties:
                   ackTimeout:

@@ -157,3 +157,44 @@ fn backlog_limits_have_defaults_and_bounds() {
         assert_eq!(with(json!({field: value})), Err(format!("spec.backlog.{field}")));
     }
 }
+
+/// Validates a peer of a service in S2S mode. Returns its configuration, or the field and the text of its problem.
+fn s2s_peer(fields: &Value) -> Result<warren_model::PeerConfig, String> {
+    let mut declared = site(minimal_room());
+    declared.services[0].spec.transport = serde_json::from_value(json!({"s2s": {}})).unwrap();
+    let mut spec = json!({"domain": "talk.denmark.lit", "vouch": {"any": true}});
+    spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
+    declared.peers[0].spec = serde_json::from_value(spec).map_err(|error| error.to_string())?;
+    let validated = validate(&declared);
+    let problem = || format!("{}: {}", validated.problems[0].field, validated.problems[0].message);
+    validated.peers.first().map(|peer| peer.body.clone()).ok_or_else(problem)
+}
+
+#[test]
+fn auto_profile_is_stored_as_slow_and_keeps_explicit_settings_on_a_fast_bearer() {
+    let mut config = s2s_peer(&json!({"profile": "Auto", "timers": {"retry": "5m"}})).unwrap();
+    let retry = Duration::from_mins(5);
+    assert_eq!((config.slow, config.timers), (true, PeerTimers { retry, ..PeerTimers::SLOW }));
+    config.adapt_to_fast_bearer();
+    assert_eq!((config.slow, config.timers), (false, PeerTimers { retry, ..PeerTimers::default() }));
+
+    let error = s2s_peer(&json!({"profile": "Auto", "flavour": "Openfire"})).unwrap_err();
+    assert!(error.starts_with("spec.profile") && error.contains("only a Warren site"), "{error}");
+}
+
+#[test]
+fn a_daily_budget_must_be_a_size_that_covers_the_keepalives_of_a_compact_link() {
+    let with = |profile: &str, budget: Value| s2s_peer(&json!({"profile": profile, "dailyBudgetBytes": budget}));
+    assert_eq!(with("Auto", json!("2M")).unwrap().daily_budget_bytes, Some(2_000_000));
+    assert_eq!(with("HF", json!(300_000)).unwrap().daily_budget_bytes, Some(300_000));
+    for (profile, budget, expected) in [
+        ("Auto", json!(20), "do not cover the keepalives"),
+        ("Auto", json!(-1), "do not cover the keepalives"),
+        ("Slow", json!("299k"), "do not cover the keepalives"),
+        ("Normal", json!("1G"), "uses XML streams"),
+        ("Auto", json!("plenty"), "plenty"),
+    ] {
+        let error = with(profile, budget).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}

@@ -63,9 +63,21 @@ export interface PeerSummary extends Traffic {
   domain: string;
   peerings: number;
   joined: number;
-  link?: { authentication?: string };
+  link?: { authentication?: string; bearer?: LinkBearer; today?: LinkUsage };
   /** An earlier release reports the state `Unknown`. */
   site: PeerSite;
+}
+
+export interface LinkBearer {
+  slow: boolean;
+  bitsPerSecond: number;
+  atLeast: boolean;
+}
+
+export interface LinkUsage {
+  bytes: number;
+  budgetBytes?: number;
+  spent: boolean;
 }
 
 export interface PeerSite {

@@ -4,6 +4,7 @@
 import { byId, html, icon, update } from "./dom.js";
 import { time } from "./format.js";
 import { rankedPeers, renderHealth, renderVerdict } from "./health.js";
+import { renderLinks } from "./links.js";
 import { renderSites } from "./sites.js";
 import { nodes, peerings, peers, recovery, rooms } from "./tables.js";
 
@@ -74,6 +75,7 @@ function showStatus(replies) {
   if (!status) throw new Error("The service sent no status.");
   renderHealth(status);
   renderSites(status);
+  renderLinks(status, Date.now());
   const ended = status.recovery?.ended;
   byId("recovery").hidden = !status.recovery || (ended !== undefined && Date.now() - Date.parse(ended) > RECOVERY_SHOWN_MILLIS);
   recovery.setRows(status.recovery?.sources.map((source) => ({ ...source, hasEnded: ended !== undefined })) ?? []);

@@ -18,7 +18,7 @@ use warren_crds::pairing::overlap;
 
 pub use self::args::{InviteArgs, JoinArgs, PeerArgs, PeerCommand};
 use self::args::{PairingOptions, Print, parse_domain};
-use self::code::Code;
+use self::code::{Code, Profile};
 pub use self::manifests::{Manifests, secret_name};
 use crate::args::Output;
 use crate::call::{Call, INCOMPLETE, variant};
@@ -50,6 +50,11 @@ pub trait Resources {
 
     /// Whether the definition of FederationPeer has the fields in `manifests` that release 0.2.0 lacks.
     async fn knows_fields(&self, _manifests: &Manifests) -> bool {
+        true
+    }
+
+    /// Whether the definition of FederationPeer accepts the profile in `manifests`.
+    async fn knows_profile(&self, _manifests: &Manifests) -> bool {
         true
     }
 
@@ -127,7 +132,8 @@ async fn invite(
         expires: Timestamp::from_second(Timestamp::now().as_second() + args.expires.as_secs())?,
         site: domain,
         users,
-        profile: args.profile,
+        profile: if args.profile == Profile::Auto { Profile::Normal } else { args.profile },
+        auto: args.profile == Profile::Auto,
         user_rooms: !args.options.no_user_rooms,
         remote_owners: site.retains_pairings && !args.options.no_remote_owners,
         standby: args.standby.clone(),
@@ -143,6 +149,7 @@ async fn invite(
              release. After the upgrade, add spec.auth.pairing.deletionPolicy: Retain",
         )?;
     }
+    let manifests = choose_profile(manifests, &code, &site, resources, console).await?;
     remind_to_save(&site, console)?;
     let instructions = format!(
         "{} may relay the users of {}. {}{}\n{}Run `peer join CODE` there before {}. The code works once; keep it secret.",
@@ -185,8 +192,11 @@ async fn join(
     let site = describe(service, console).await;
     if let (Err(error), Some(format)) = (&site, args.options.print) {
         // The output may be meant for a site that is not installed yet.
-        let manifests =
+        let mut manifests =
             Manifests::for_site(&resources.default_namespace(), &args.name, &code).with_people(&code, &args.options);
+        if code.auto {
+            manifests = manifests.with_auto_profile();
+        }
         trust += &manifests.people_remark();
         print(&manifests.with_standby(&code, !args.no_standby), format, console)?;
         return console.note(format_args!("Cannot check that this site is {}: {error:#}\n{trust}{remark}", code.site));
@@ -204,6 +214,7 @@ async fn join(
         ensure!(code.standby.is_empty(), standby::NEEDS_UPGRADE);
         console.note(format_args!("warning: {}. Then add spec.acceptsStandby: true", standby::NEEDS_UPGRADE))?;
     }
+    let manifests = choose_profile(manifests, &code, &site, resources, console).await?;
     if let Some(format) = args.options.print {
         print(&manifests, format, console)?;
         return console.note(format_args!("Nothing is applied yet. Keep the Secret out of version control.\n{trust}"));
@@ -227,6 +238,28 @@ async fn join(
         ))?;
     }
     remind_to_save(&site, console)
+}
+
+/// Sets the profile `Auto` if the code asks for it, and all parts of the site know it.
+async fn choose_profile(
+    manifests: Manifests,
+    code: &Code,
+    site: &Site,
+    resources: &impl Resources,
+    console: &mut Console,
+) -> anyhow::Result<Manifests> {
+    if !code.auto {
+        return Ok(manifests);
+    }
+    let adaptive = manifests.with_auto_profile();
+    if site.adapts_links && resources.knows_profile(&adaptive).await {
+        return Ok(adaptive);
+    }
+    console.note(
+        "warning: the link gets the profile Normal, because a part of this site runs an earlier release. After the \
+         upgrade, set spec.profile: Auto",
+    )?;
+    Ok(manifests)
 }
 
 fn remind_to_save(site: &Site, console: &mut Console) -> anyhow::Result<()> {

@@ -287,6 +287,9 @@ impl Report<'_> {
         } else if let Some(time) = site.last_contact {
             let _ = write!(text, ", last connected at {time:.0} ({} ago)", Age::between(time, self.now));
         }
+        if let Some(link) = peer.link.and_then(|link| link.describe()) {
+            let _ = write!(text, " ({link})");
+        }
         if *backlog > 0 {
             let _ = write!(text, ", backlog {backlog}, lag {}", Age::from_millis(peer.lag_millis));
         }

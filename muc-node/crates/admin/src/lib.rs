@@ -9,6 +9,7 @@
 mod accounts;
 mod error;
 pub mod grpc;
+mod link;
 mod pairing;
 mod recovery;
 mod reply;
@@ -20,6 +21,7 @@ use futures::stream::BoxStream;
 
 pub use self::accounts::{Account, AccountLink, AccountRequest, AppPassword, GuestLink, Secret};
 pub use self::error::{Error, ErrorKind};
+pub use self::link::{LinkBearer, LinkUsage};
 pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site, StandbyPart};
 pub use self::recovery::{Recovery, RecoverySource, RecoveryState, SourceState};
 pub use self::reply::{

@@ -24,6 +24,8 @@ pub struct Site {
     pub rooms_without_jid_exposure: Vec<String>,
     /// Whether every node keeps pairings apart from their FederationPeers. False for release 0.2.0.
     pub retains_pairings: bool,
+    /// Whether every node knows the profile `Auto`. False for release 0.3.0.
+    pub adapts_links: bool,
     /// The value that an invitation needs in `spec.auth.pairing.rebuildId`.
     pub rebuild_id: Option<String>,
     /// Whether the identity was saved with the current key.

@@ -6,6 +6,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::{Authentication, Recovery};
 
+use crate::{LinkBearer, LinkUsage};
+
 /// The health of a whole service. One node reports its own share in the same form.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
@@ -337,7 +339,7 @@ pub struct PeerLink {
     /// How the peer last authenticated. `None` if it has not since the nodes started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub authentication: Option<Authentication>,
-    /// Whether the peer's profile is `Slow` or `HF`.
+    /// Whether the peer's profile is `Slow` or `HF`, or `Auto` on a slow bearer.
     #[serde(rename = "constrained")]
     pub is_constrained: bool,
     /// The TCP payload sent to the peer, including TLS.
@@ -348,9 +350,21 @@ pub struct PeerLink {
     pub round_trip_millis: Option<u64>,
     /// The measured rate towards the peer, on a compact link. It is a lower bound until the link has been saturated.
     pub bits_per_second: Option<u64>,
+    /// The network that carries the compact link, once it has been measured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bearer: Option<LinkBearer>,
+    /// The traffic of the current day in UTC, while the compact link is connected.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub today: Option<LinkUsage>,
 }
 
 impl PeerLink {
+    /// The bearer and today's traffic in plain words, such as "slow, about 2 kbit/s; 1.2 MB of 2 MB today".
+    pub fn describe(&self) -> Option<String> {
+        let today = self.today?;
+        Some(self.bearer.map_or_else(|| today.to_string(), |bearer| format!("{bearer}; {today}")))
+    }
+
     /// Adds another node's share.
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
@@ -362,6 +376,8 @@ impl PeerLink {
             bytes_received: self.bytes_received + other.bytes_received,
             round_trip_millis: self.round_trip_millis.max(other.round_trip_millis),
             bits_per_second: self.bits_per_second.max(other.bits_per_second),
+            bearer: self.bearer.or(other.bearer),
+            today: self.today.into_iter().chain(other.today).max_by_key(|today| today.bytes),
         }
     }
 }

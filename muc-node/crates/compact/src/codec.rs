@@ -202,6 +202,7 @@ impl Codec {
             Frame::Authenticated(_) => Event::Control(Control::Authenticated),
             _ if !self.authenticated => return Err(DecodeError::NotAuthorized),
             Frame::Statements(content) => Event::Control(Control::Statements(content)),
+            Frame::Link(link) => Event::Control(Control::Link(link.into())),
             Frame::Stanza(body) => self.handle_stanza(&body, true)?,
             Frame::UnnumberedStanza(body) => self.handle_stanza(&body, false)?,
             Frame::Xml(body) => parse::stanza(&fallback::expand(&body)?, self.limits, &self.remote, &self.local)?,

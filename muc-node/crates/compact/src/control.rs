@@ -1,8 +1,10 @@
 //! The frames that manage a connection. The codec transports them, and its caller acts on them.
 
 use std::fmt;
+use std::time::Duration;
 
-use crate::frame::{Close, Frame};
+use crate::flow::{Measurement, Rate};
+use crate::frame::{Close, Frame, Link};
 
 /// The first frame that the peer sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +27,48 @@ pub struct HelloOptions {
     pub generation: u32,
 }
 
+/// A site's view of the link.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct LinkState {
+    /// The direction from the sender to the receiver.
+    pub measurement: Option<Measurement>,
+    /// The budget that the sender's FederationPeer sets.
+    pub budget: Option<Budget>,
+}
+
+/// A daily budget, in IP bytes of both directions.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Budget {
+    /// The whole budget.
+    pub bytes: u64,
+    /// What is left of it today.
+    pub remaining_bytes: u64,
+}
+
+impl From<LinkState> for Link {
+    fn from(LinkState { measurement, budget }: LinkState) -> Self {
+        Self {
+            round_trip_millis: measurement.map_or(0, |it| it.round_trip.as_millis().try_into().unwrap_or(u32::MAX)),
+            bytes_per_second: measurement.map_or(0, |it| it.rate.bytes_per_second),
+            is_lower_bound: measurement.is_some_and(|it| it.rate.is_lower_bound),
+            budget_bytes: budget.map_or(0, |it| it.bytes),
+            remaining_bytes: budget.map_or(0, |it| it.remaining_bytes),
+        }
+    }
+}
+
+impl From<Link> for LinkState {
+    fn from(link: Link) -> Self {
+        let rate = Rate { bytes_per_second: link.bytes_per_second, is_lower_bound: link.is_lower_bound };
+        let measurement = Measurement { round_trip: Duration::from_millis(link.round_trip_millis.into()), rate };
+        let budget = Budget { bytes: link.budget_bytes, remaining_bytes: link.remaining_bytes };
+        Self {
+            measurement: (link.bytes_per_second > 0).then_some(measurement),
+            budget: (link.budget_bytes > 0).then_some(budget),
+        }
+    }
+}
+
 /// A frame that carries no stanza and does not affect the codec's tables.
 #[derive(Clone, PartialEq, Eq)]
 pub enum Control {
@@ -37,6 +81,8 @@ pub enum Control {
     Pair(Vec<u8>),
     /// Reconciles the statements of paired sites, after authentication. The same crate defines the content.
     Statements(Vec<u8>),
+    /// The sender's measurements and budget, after authentication.
+    Link(LinkState),
     /// The sender has authenticated the receiver's domain.
     Authenticated,
     /// The sender's last frame. In a received frame, both strings are untrusted.
@@ -55,6 +101,7 @@ impl Control {
             Self::Dialback { key } => Frame::Dialback(key),
             Self::Pair(pair) => Frame::Pair(pair),
             Self::Statements(content) => Frame::Statements(content),
+            Self::Link(state) => Frame::Link(state.into()),
             Self::Authenticated => Frame::Authenticated(true),
             Self::Close { condition, text } => Frame::Close(Close { condition, text }),
         };
@@ -69,6 +116,7 @@ impl fmt::Debug for Control {
             Self::Dialback { .. } => f.debug_struct("Dialback").finish_non_exhaustive(),
             Self::Pair(_) => f.write_str("Pair"),
             Self::Statements(_) => f.write_str("Statements"),
+            Self::Link(state) => state.fmt(f),
             Self::Authenticated => f.write_str("Authenticated"),
             Self::Close { condition, text } => {
                 f.debug_struct("Close").field("condition", condition).field("text", text).finish()

@@ -19,7 +19,7 @@ const MAX_VARINT_BYTES: usize = 10;
 
 #[derive(Clone, PartialEq, prost::Message)]
 struct Envelope {
-    #[prost(oneof = "Frame", tags = "1, 2, 3, 4, 5, 6, 7, 8, 16, 17")]
+    #[prost(oneof = "Frame", tags = "1, 2, 3, 4, 5, 6, 7, 8, 16, 17, 18")]
     frame: Option<Frame>,
 }
 
@@ -46,6 +46,22 @@ pub enum Frame {
     Pair(Vec<u8>),
     #[prost(bytes = "vec", tag = "17")]
     Statements(Vec<u8>),
+    #[prost(message, tag = "18")]
+    Link(Link),
+}
+
+#[derive(Clone, Copy, PartialEq, prost::Message)]
+pub struct Link {
+    #[prost(uint32, tag = "1")]
+    pub round_trip_millis: u32,
+    #[prost(uint64, tag = "2")]
+    pub bytes_per_second: u64,
+    #[prost(bool, tag = "3")]
+    pub is_lower_bound: bool,
+    #[prost(uint64, tag = "4")]
+    pub budget_bytes: u64,
+    #[prost(uint64, tag = "5")]
+    pub remaining_bytes: u64,
 }
 
 #[derive(Clone, PartialEq, prost::Message)]

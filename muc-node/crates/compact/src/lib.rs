@@ -5,7 +5,7 @@
 //! per connection and referenced afterwards. The receiver expands the template to XML and passes it to the parser of
 //! ordinary streams, so the same limits and checks apply to both.
 //!
-//! `docs/protocol-compact.md` specifies the format.
+//! `docs/protocol-compact.md` specifies the format. [`flow`] paces a connection, and measures its bearer.
 
 #![forbid(unsafe_code)]
 
@@ -16,6 +16,7 @@ mod deflate;
 mod error;
 mod expand;
 mod fallback;
+pub mod flow;
 mod frame;
 mod markup;
 mod operand;
@@ -24,7 +25,7 @@ mod tables;
 mod template;
 
 pub use codec::{Codec, Event};
-pub use control::{Control, Hello, HelloOptions};
+pub use control::{Budget, Control, Hello, HelloOptions, LinkState};
 pub use error::{DecodeError, EncodeError};
 
 /// The protocol name for TLS application-layer protocol negotiation (RFC 7301).

@@ -37,17 +37,19 @@ impl Lane {
 
 #[derive(Debug, Default)]
 pub(crate) struct FileQueue {
+    /// The service's own lists, which a pause of the files does not affect.
+    service: Lane,
     previews: Lane,
     files: Lane,
 }
 
 impl FileQueue {
     pub(crate) fn is_empty(&self) -> bool {
-        self.previews.stanzas.is_empty() && self.files.stanzas.is_empty()
+        self.service.stanzas.is_empty() && self.previews.stanzas.is_empty() && self.files.stanzas.is_empty()
     }
 
     fn pop(&mut self) -> Option<Bytes> {
-        self.previews.pop().or_else(|| self.files.pop())
+        self.service.pop().or_else(|| self.previews.pop()).or_else(|| self.files.pop())
     }
 }
 
@@ -55,7 +57,11 @@ impl Route {
     pub(crate) fn push_file(&mut self, cx: &mut Context, room: RoomId, class: PeerClass, stanza: Bytes, now: Duration) {
         let is_lost = self.phase.is_unhealthy() && !self.is_connected(cx);
         let share = (TOTAL_BYTES / cx.peers.len().max(1)).clamp(MIN_SHARE_BYTES, MAX_SHARE_BYTES);
-        let lane = if class == PeerClass::Preview { &mut self.files.previews } else { &mut self.files.files };
+        let lane = match class {
+            _ if room == SERVICE_STREAM => &mut self.files.service,
+            PeerClass::Preview => &mut self.files.previews,
+            _ => &mut self.files.files,
+        };
         if is_lost || lane.bytes >= share {
             cx.stats.transient_dropped += 1;
             return;
@@ -67,7 +73,9 @@ impl Route {
 
     /// Whether [`Route::write_files`] would write.
     pub(crate) fn can_write_files(&self) -> bool {
-        !self.files.is_empty() && self.queue.is_empty() && self.can_write_queue()
+        let is_empty =
+            if self.peer.pauses_files() { self.files.service.stanzas.is_empty() } else { self.files.is_empty() };
+        !is_empty && self.queue.is_empty() && self.can_write_queue()
     }
 
     /// Appends whole stanzas until `out` is at least `stop` bytes long.
@@ -102,7 +110,7 @@ impl Egress {
     /// Whether a stanza from [`Egress::queue_behind_chat`] is still queued.
     pub fn is_waiting_behind_chat(&self, remote: &str) -> bool {
         let route = self.table.find(remote).and_then(|slot| self.route_at(slot));
-        route.is_some_and(|route| route.files.previews.stanzas.contains(SERVICE_STREAM))
+        route.is_some_and(|route| !route.files.service.stanzas.is_empty())
     }
 
     /// Whether [`Egress::write_to`] has output for the domain that is not part of a file transfer.

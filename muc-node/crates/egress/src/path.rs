@@ -380,7 +380,7 @@ impl Route {
     pub(crate) fn expires_at(&self, cx: &Context) -> Option<Duration> {
         // Removing a path reports it as Up. The quiet rooms of a slow link send nothing during an outage, and would
         // take that report for its end.
-        let awaits_peer = self.phase == Phase::Down && self.peer.is_slow() && !self.peer.is_on_demand();
+        let awaits_peer = self.phase == Phase::Down && self.peer.is_paced() && !self.peer.is_on_demand();
         let is_unused = self.groups.is_empty()
             && !self.peer.is_compact()
             && !awaits_peer

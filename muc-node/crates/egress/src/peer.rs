@@ -2,12 +2,13 @@
 //!
 //! A peer on an ordinary link is pinged often during an outage, so that the rooms catch up as soon as it returns. On a
 //! slow link, a ping is expensive and its response may wait behind other output. Timeouts there count from the last
-//! progress that the transport has reported. A compact connection has its own keepalive, and needs no pings.
+//! progress that the transport has reported. So do those on any compact connection, whose bearer may be slower than its
+//! profile says. Such a connection has its own keepalive, and needs no pings.
 
 use std::time::Duration;
 
 use bytes::Bytes;
-use warren_model::{Now, PeerConfig, RoomId};
+use warren_model::{Bearer, DailyUsage, Now, PeerConfig, RoomId};
 use warren_xmpp::broadcast::{LinkActivity, PeerClass};
 
 use crate::Event;
@@ -28,8 +29,9 @@ const MAX_ROUND_TRIP: Duration = Duration::from_mins(2);
 /// The key under which the service's own stanzas take turns. No room has it, because their ids have 63 bits.
 pub(crate) const SERVICE_STREAM: RoomId = RoomId(u64::MAX);
 
-/// The transport's observations of the connection to a peer on a slow link.
+/// The transport's observations of the connection to a peer on a slow or compact link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct LinkReport {
     /// An authenticated compact connection is established. The transport detects its failure.
     pub compact: bool,
@@ -41,13 +43,20 @@ pub struct LinkReport {
     pub receiving: bool,
     /// Bytes of stanzas were acknowledged or have arrived since the last report. Keepalives do not count.
     pub moved: bool,
+    /// `None` until the transport has measured it.
+    pub bearer: Option<Bearer>,
+    /// Today's traffic and its budget.
+    pub usage: DailyUsage,
+    /// Files must wait, because the budget is spent or the bearer is being measured.
+    pub pauses_files: bool,
 }
 
 /// The settings of a FederationPeer that affect its path.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Profile {
-    Normal,
-    Slow { ack_timeout: Duration, is_on_demand: bool },
+pub(crate) struct Profile {
+    is_slow: bool,
+    ack_timeout: Duration,
+    is_on_demand: bool,
 }
 
 /// The progress of the link to one peer. It has no effect on the path to any other domain.
@@ -55,6 +64,8 @@ pub(crate) enum Profile {
 pub(crate) struct PeerLink {
     profile: Option<Profile>,
     compact: bool,
+    /// The latest report. It outlives its connection.
+    report: LinkReport,
     round_trip: Duration,
     activity: LinkActivity,
     written_at: Duration,
@@ -67,13 +78,22 @@ impl PeerLink {
         Self { profile, ..Self::default() }
     }
 
-    pub(crate) fn is_slow(&self) -> bool {
-        matches!(self.profile, Some(Profile::Slow { .. }))
+    /// Whether the path's timeouts follow the progress of the link.
+    pub(crate) fn is_paced(&self) -> bool {
+        self.paced_ack_timeout().is_some()
     }
 
-    /// Whether the peer is on a slow link that only output opens: it is suspended, or joins a ship and a standby.
+    fn paced_ack_timeout(&self) -> Option<Duration> {
+        self.profile.filter(|profile| profile.is_slow || self.compact).map(|profile| profile.ack_timeout)
+    }
+
+    /// Whether only output opens the link: the peer is suspended, or the link joins a ship and a standby.
     pub(crate) fn is_on_demand(&self) -> bool {
-        matches!(self.profile, Some(Profile::Slow { is_on_demand: true, .. }))
+        self.profile.is_some_and(|profile| profile.is_on_demand)
+    }
+
+    pub(crate) fn pauses_files(&self) -> bool {
+        self.compact && self.report.pauses_files
     }
 
     pub(crate) fn is_compact(&self) -> bool {
@@ -86,7 +106,7 @@ impl PeerLink {
 
     /// Records a stanza from one of the peer's rooms. In component mode, this is the only sign of progress.
     pub(crate) fn record_room_stanza(&mut self, now: Duration) {
-        if self.is_slow() {
+        if self.is_paced() {
             self.receiving_since = None;
             self.activity.busy_until = now + self.round_trip;
         }
@@ -100,6 +120,7 @@ impl PeerLink {
 
     fn record_report(&mut self, report: LinkReport, now: Duration) {
         self.compact = report.compact;
+        self.report = report;
         self.round_trip = report.round_trip.min(MAX_ROUND_TRIP);
         self.receiving_since = report.receiving.then(|| self.receiving_since.unwrap_or(now));
         if !report.moved {
@@ -116,25 +137,34 @@ impl PeerLink {
 impl Egress {
     /// Replaces the list of federated sites.
     pub fn set_peers<'a>(&mut self, peers: impl IntoIterator<Item = &'a PeerConfig>, now: Now) {
-        let profile = |peer: &PeerConfig| {
-            if peer.slow {
-                Profile::Slow {
-                    ack_timeout: peer.timers.ack_timeout,
-                    is_on_demand: peer.suspended || peer.is_reserve(),
-                }
-            } else {
-                Profile::Normal
-            }
+        let profile = |peer: &PeerConfig| Profile {
+            is_slow: peer.slow,
+            ack_timeout: peer.timers.ack_timeout,
+            is_on_demand: peer.suspended || peer.is_reserve(),
         };
         self.table.cx.peers = peers.into_iter().map(|peer| (peer.domain.clone(), profile(peer))).collect();
-        self.table.update_all(now.mono, |route, cx| route.peer.profile = cx.peers.get(&route.path.remote).copied());
+        self.table.update_all(now.mono, |route, cx| {
+            let profile = cx.peers.get(&route.path.remote).copied();
+            let before = std::mem::replace(&mut route.peer.profile, profile);
+            // Each queued piece could occupy the slower link for many seconds.
+            if before.zip(profile).is_some_and(|(before, profile)| profile.is_slow && !before.is_slow) {
+                route.drop_files(cx);
+            }
+        });
         self.finish_update();
     }
 
+    /// The transport's latest report on the compact link to `remote`, while that is connected.
+    pub fn link_report(&self, remote: &str) -> Option<LinkReport> {
+        let peer = &self.table.routes.get(self.table.find(remote)?)?.as_ref()?.peer;
+        peer.compact.then_some(peer.report)
+    }
+
     /// Records the state of the connection to `remote`. The report is ignored unless that domain is a peer on a slow
-    /// link. A compact connection opens the path without a ping.
+    /// or compact link. A compact connection opens the path without a ping.
     pub fn report_link(&mut self, remote: &str, report: LinkReport, now: Now) {
-        if !self.table.cx.link_up || !matches!(self.table.cx.peers.get(remote), Some(Profile::Slow { .. })) {
+        let is_wanted = self.table.cx.peers.get(remote).is_some_and(|profile| profile.is_slow || report.compact);
+        if !self.table.cx.link_up || !is_wanted {
             return;
         }
         let slot = self.table.find_or_create(remote, now.mono);
@@ -173,7 +203,7 @@ impl Egress {
         let route = self.table.find(remote).and_then(|slot| self.table.routes.get(slot)?.as_ref());
         let Some(route) = route else { return LinkActivity::default() };
         // An ordinary link connects quickly, so a longer wait must count against the room's timeouts.
-        let is_queued = route.queue.has_peer_stanza(room) && (route.peer.is_slow() || route.phase == Phase::Open);
+        let is_queued = route.queue.has_peer_stanza(room) && (route.peer.is_paced() || route.phase == Phase::Open);
         let blocked_until = if is_queued { now.mono } else { route.peer.activity.blocked_until };
         LinkActivity { blocked_until, is_compact: route.peer.compact, ..route.peer.activity }
     }
@@ -183,27 +213,23 @@ impl Route {
     /// When a ping that has been waiting for its response since `since` times out.
     pub(crate) fn ping_timeout_at(&self, cx: &Context, since: Duration) -> Duration {
         let timeout = cx.settings.timers.suspect_after;
-        match self.peer.profile {
-            Some(Profile::Slow { ack_timeout, .. }) => {
-                since.max(self.peer.activity.busy_until) + timeout.max(ack_timeout)
-            }
-            _ => since + timeout,
+        match self.peer.paced_ack_timeout() {
+            Some(ack_timeout) => since.max(self.peer.activity.busy_until) + timeout.max(ack_timeout),
+            None => since + timeout,
         }
     }
 
     /// When the path, which has been opening since `since`, becomes Suspect. Connecting over a slow link takes minutes,
     /// and the transport reports a failure. The timeout there starts only when the first ping has been written.
     pub(crate) fn opening_deadline(&self, cx: &Context, since: Duration) -> Option<Duration> {
-        let since = if self.peer.is_slow() { self.chain.oldest_ping_time()? } else { since };
+        let since = if self.peer.is_paced() { self.chain.oldest_ping_time()? } else { since };
         Some(self.ping_timeout_at(cx, since))
     }
 
     /// Postpones a ping that is due at `at`, if an earlier one may still be in transit on a slow link.
     pub(crate) fn pace_ping(&self, at: Duration) -> Duration {
-        match (self.peer.profile, self.last_ping.filter(|_| self.chain.ping_count() > 0)) {
-            (Some(Profile::Slow { ack_timeout, .. }), Some(last)) => {
-                at.max(last.max(self.peer.activity.busy_until) + ack_timeout / 4)
-            }
+        match (self.peer.paced_ack_timeout(), self.last_ping.filter(|_| self.chain.ping_count() > 0)) {
+            (Some(ack_timeout), Some(last)) => at.max(last.max(self.peer.activity.busy_until) + ack_timeout / 4),
             _ => at,
         }
     }
@@ -212,7 +238,7 @@ impl Route {
     pub(crate) fn peer_probe_interval(&self, now: Duration) -> Option<Duration> {
         let is_long = self.unreachable_since.is_some_and(|since| now >= since + LONG_OUTAGE);
         let interval = if is_long { LONG_OUTAGE_PROBE_INTERVAL } else { PROBE_INTERVAL };
-        matches!(self.peer.profile, Some(Profile::Normal)).then_some(interval)
+        (self.peer.profile.is_some() && !self.peer.is_paced()).then_some(interval)
     }
 
     /// When to repeat an unanswered ping on an open path to a peer. This reveals the end of an outage that is too short
@@ -238,11 +264,11 @@ impl Route {
         }
     }
 
-    /// Reports that the stream to a peer on a slow link has ended with stanzas possibly in transit. The rooms would
+    /// Reports that the stream to a peer on a slow or compact link has ended with stanzas possibly in transit. The rooms would
     /// otherwise need minutes to notice their loss.
     pub(crate) fn report_peer_interruption(&self, cx: &mut Context) {
         let is_opening = matches!(self.phase, Phase::Opening { .. });
-        if self.peer.is_slow() && (self.phase == Phase::Open || is_opening && self.has_queued()) {
+        if self.peer.is_paced() && (self.phase == Phase::Open || is_opening && self.has_queued()) {
             cx.events.push_back(Event::PeerInterrupted { path: self.path.clone() });
         }
     }

@@ -57,7 +57,7 @@ impl Route {
     }
 
     fn check_lag(&mut self, cx: &mut Context, delay: Duration, now: Duration) {
-        if !self.peer.is_slow() && self.lag.record(delay, now) {
+        if !self.peer.is_paced() && self.lag.record(delay, now) {
             cx.stats.lag_warnings += 1;
             tracing::warn!(
                 domain = %self.path.remote,

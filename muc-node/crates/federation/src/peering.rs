@@ -77,7 +77,7 @@ pub struct Peering<S = ()> {
     pub gaps: Gaps,
     pause: Pause,
     pub extensions: Extensions,
-    /// The site's offer of files has changed while a join was unanswered.
+    /// The site's offer of files has changed, or its bearer has become fast, while a join was unanswered.
     pub has_outdated_offer: bool,
     pub clock: PeerClock,
     /// The chain of upstream rooms up to the root of the federation tree, as listed in the last `<path/>` element

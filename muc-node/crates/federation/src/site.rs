@@ -21,6 +21,8 @@ pub struct Site {
     pub home_domains: BTreeSet<Box<str>>,
     /// The other sites that may share rooms with this one, keyed by the domain of their room service.
     pub peers: BTreeMap<Box<str>, PeerConfig>,
+    /// For each peer with the profile `Auto` and a measured bearer, the largest file that arrives quickly.
+    pub quick_file_bytes: BTreeMap<Box<str>, u64>,
     /// Timeouts and grace periods.
     pub timers: ServiceTimers,
     /// Rate and size limits.
@@ -63,6 +65,12 @@ impl Site {
     /// The time at which to measure an age that deletes something, if the wall clock shows `now`.
     pub fn expiry_time(&self, now: UnixMs) -> UnixMs {
         self.expiry_paused_at.map_or(now, |paused_at| paused_at.min(now))
+    }
+
+    /// Whether the link to the room `peer` has the profile `Auto`, and has changed between slow and fast since `old`.
+    pub fn has_changed_bearer(&self, old: &Self, peer: &BareJid) -> bool {
+        let configs = old.peers.get(peer.domain().as_str()).zip(self.peers.get(peer.domain().as_str()));
+        configs.is_some_and(|(old, new)| old.auto.is_some() && new.auto.is_some() && old.slow != new.slow)
     }
 
     /// Whether `user` is a guest of this site. Guests have addresses in a home domain, but not the rights of its users.

@@ -335,6 +335,31 @@ pub mod peer_link {
         /// Whether stanza bytes have moved since the previous message.
         #[prost(bool, tag = "7")]
         pub moved: bool,
+        /// Absent until the holder has measured it.
+        #[prost(message, optional, tag = "8")]
+        pub bearer: ::core::option::Option<Bearer>,
+        /// The estimated IP bytes of the current day, and the daily budget or 0.
+        #[prost(uint64, tag = "9")]
+        pub bytes_today: u64,
+        #[prost(uint64, tag = "10")]
+        pub budget_bytes: u64,
+        #[prost(bool, tag = "11")]
+        pub is_budget_spent: bool,
+        /// Whether the recipient must keep file data in its queue.
+        #[prost(bool, tag = "12")]
+        pub pauses_files: bool,
+    }
+    /// The network that carries the connection.
+    #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+    pub struct Bearer {
+        #[prost(bool, tag = "1")]
+        pub is_slow: bool,
+        #[prost(uint64, tag = "2")]
+        pub bits_per_second: u64,
+        #[prost(bool, tag = "3")]
+        pub is_lower_bound: bool,
+        #[prost(uint64, tag = "4")]
+        pub quick_file_bytes: u64,
     }
     /// The sender's connection has ended, and output on it may be lost.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

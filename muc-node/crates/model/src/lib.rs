@@ -20,6 +20,7 @@ pub mod gcra;
 pub mod groups;
 pub mod ids;
 pub mod limits;
+mod link;
 pub mod network;
 pub mod notification;
 pub mod object;
@@ -49,6 +50,7 @@ pub use defaults::{Defaults, Unset};
 pub use groups::{GUEST_PREFIX, Group, Groups};
 pub use ids::{Batch, Epoch, Generation, Incarnation, Lane, Path, RoomId, RoomInstance, Secret, Seq, Shard, WriteId};
 pub use limits::{PeerLimits, ServiceLimits};
+pub use link::{Bearer, DailyUsage, FastSettings};
 pub use network::IpNetwork;
 pub use object::{
     Address, Body, BodySummary, ClientRoom, ClientSettings, Kind as ObjectKind, Object, ObjectName, ObjectSummary,

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::backlog::BacklogLimits;
 use crate::defaults::legacy;
-use crate::{PeerFiles, PeerLimits, Secret, UnixMs};
+use crate::{FastSettings, PeerFiles, PeerLimits, Secret, UnixMs};
 
 /// One allow-listed remote domain (`FederationPeer`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -58,6 +58,13 @@ pub struct PeerConfig {
     /// this field treats the peer as slow.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hf: bool,
+    /// Set for the profile `Auto`. The other fields then have their values for a slow bearer, so that a node that does
+    /// not know this field treats the peer as slow.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub auto: Option<FastSettings>,
+    /// Files stop when the link has carried this many IP bytes in a day.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub daily_budget_bytes: Option<u64>,
     /// Whether the upstream room of each peering sends the number of its occupants instead of listing them. The setting
     /// of either site is enough.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -161,7 +168,22 @@ impl PeerConfig {
         }
     }
 
-    /// The type of network link to the peer.
+    /// Switches a peer with the profile `Auto` to its settings for a fast bearer.
+    pub fn adapt_to_fast_bearer(&mut self) {
+        if let Some(fast) = self.auto {
+            self.slow = false;
+            self.timers = fast.timers;
+            self.presence_summary = fast.presence_summary;
+            self.live_first = fast.live_first;
+        }
+    }
+
+    /// Whether the profile is `Slow` or `HF`.
+    pub fn is_always_slow(&self) -> bool {
+        self.slow && self.auto.is_none()
+    }
+
+    /// The type of network link to the peer. With `Auto`, that is `Normal` or `Slow`.
     pub fn profile(&self) -> LinkProfile {
         match (self.slow, self.hf) {
             (false, _) => LinkProfile::Normal,

@@ -31,7 +31,12 @@ impl Node {
             }
             Input::Acknowledged(remote, write) => self.egress.acknowledged(&remote, write),
             Input::Unreachable(remote) => self.egress.unreachable(&remote, now),
-            Input::LinkReport(remote, report) => self.egress.report_link(&remote, report, now),
+            Input::LinkReport(remote, report) => {
+                if let Some(bearer) = report.bearer {
+                    config::set_bearer(self, &remote, bearer, now);
+                }
+                self.egress.report_link(&remote, report, now);
+            }
             Input::ReadingPaused => self.egress.reading_paused(now),
             Input::Stanza(stanza) => inbound::handle_stanza(self, stanza, Source::Link, now),
             Input::Gateway(event) => direct::handle_event(self, event, now),

@@ -68,6 +68,8 @@ pub const WARREN_CONVERSATIONS: &str = "urn:warren:conversations:0";
 pub const WARREN_PEOPLE: &str = "urn:warren:people:0";
 /// A room's list of members, and presence on request.
 pub const WARREN_MEMBERS: &str = "urn:warren:members:0";
+/// The rate and the traffic of the links to other sites.
+pub const WARREN_LINKS: &str = "urn:warren:links:0";
 /// The sites that share a room, and their reachability.
 pub const WARREN_SITES: &str = "urn:warren:sites:0";
 /// Replies (XEP-0461).

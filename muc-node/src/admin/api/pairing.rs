@@ -45,6 +45,19 @@ impl Task for RetainsPairings {
     }
 }
 
+/// Like [`SupportsPairing`], but release 0.3.0 refuses it too.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct AdaptsLinks {}
+
+impl Task for AdaptsLinks {
+    const NAME: &'static str = "adaptsLinks";
+    type Output = ();
+
+    fn run(self, _: &Arc<Context>) -> impl Future<Output = Result<(), Error>> {
+        std::future::ready(Ok(()))
+    }
+}
+
 impl Context {
     /// Fails if a node runs a release whose rooms would ignore a recovery.
     pub async fn check_recovery_support(self: &Arc<Self>) -> Result<(), Error> {
@@ -68,6 +81,7 @@ pub(super) async fn site(context: &Arc<Context>, out: &Sink) -> Result<(), Error
     if site.obstacle.is_none() {
         let nodes = context.on_all(RetainsPairings {}, NODE_TIMEOUT).await;
         site.retains_pairings = nodes.iter().all(|(_, result)| result.is_ok());
+        site.adapts_links = context.on_all(AdaptsLinks {}, NODE_TIMEOUT).await.iter().all(|(_, result)| result.is_ok());
         let trust = update(context, |trust| trust.clone()).await?;
         site.key = trust.pin();
         site.rebuild_id = trust.rebuild_id();

@@ -14,6 +14,7 @@ use warren_node::Node;
 use super::status::LocalPeerings;
 use super::task::partition;
 use super::{Context, Sink, Task, pairing};
+use crate::admin::status::links::{PROFILE_REMEDY, profile_mismatch};
 use crate::driver::probe::{Observation, Response};
 use crate::link::s2s::failures::Stage;
 
@@ -135,7 +136,7 @@ fn transport(peer: &PeerConfig, seen: &Observation) -> Vec<Verdict> {
         (Some(Response::Peer(_)), ..) => {
             let method = seen.link.and_then(|link| link.authentication).map(Authentication::name);
             let method = method.map_or((Untested, "left to the XMPP server".into()), |name| (Passed, name.into()));
-            return vec![address, (Passed, "the peer responds".to_owned()), method];
+            return vec![address, connection(peer, seen.link), method];
         }
         (Some(Response::Bounced), ..) => "the request was returned with an error. Check the XMPP servers' logs".into(),
         (_, Some((Stage::Address, error)), _) => {
@@ -147,12 +148,23 @@ fn transport(peer: &PeerConfig, seen: &Observation) -> Vec<Verdict> {
         (_, Some((Stage::Authentication, error)), _) | (_, None, Some(error)) => return refused(error),
         (_, _, Some(error)) if is_invited => return refused(error),
         (_, Some((_, error)), _) if is_invited => format!("{error}. Run `peer check` on that site"),
-        (_, Some((_, error)), _) => format!("{error}. Check that the peer runs, and that its port is open"),
+        (_, Some((_, error)), _) => {
+            format!("{error}. Check that the peer runs, that its port is open, and that the network carries traffic")
+        }
         (_, None, None) => {
             format!("no response within {} s. Check the network in both directions", response_timeout(peer).as_secs())
         }
     };
     vec![address, (Failed, connection_error)]
+}
+
+/// The step of a connection on which the peer has responded.
+fn connection(peer: &PeerConfig, link: Option<PeerLink>) -> Verdict {
+    let Some((link, words)) = link.and_then(|link| Some((link, link.describe()?))) else {
+        return (Passed, "the peer responds".to_owned());
+    };
+    let remark = profile_mismatch(peer, link).map(|mismatch| format!(", but {mismatch}. {PROFILE_REMEDY}"));
+    (Passed, format!("the peer responds ({words}){}", remark.unwrap_or_default()))
 }
 
 /// The peer has read its clock between `sent` and `received`, so only a time outside that range proves an offset.

@@ -16,7 +16,7 @@ use warren_model::Shard;
 use super::Context;
 use super::conversations::SupportsConversations;
 use super::members::Member;
-use super::pairing::{RetainsPairings, SupportsPairing};
+use super::pairing::{AdaptsLinks, RetainsPairings, SupportsPairing};
 use super::peer_check::Probe;
 use super::reads::LoadedRooms;
 use super::status::{LocalPeerings, LocalStatus};
@@ -46,6 +46,7 @@ async fn run_task(context: &Arc<Context>, name: &str, input: &[u8]) -> Result<Ve
         LoadedRooms::NAME => run_encoded::<LoadedRooms>(context, input).await,
         SupportsConversations::NAME => run_encoded::<SupportsConversations>(context, input).await,
         SupportsPairing::NAME => run_encoded::<SupportsPairing>(context, input).await,
+        AdaptsLinks::NAME => run_encoded::<AdaptsLinks>(context, input).await,
         RetainsPairings::NAME => run_encoded::<RetainsPairings>(context, input).await,
         Probe::NAME => run_encoded::<Probe>(context, input).await,
         _ => Err(Error::new(

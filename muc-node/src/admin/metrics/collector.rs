@@ -108,6 +108,20 @@ fn encode_peer_links(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fm
     gauges(to, ("peer_link_round_trip", Some(Unit::Seconds)), "Measured round trip to the peer", round_trips)?;
     let rates = links().filter_map(|(peer, link)| Some((peer, link.bits_per_second? / 8)));
     gauges(to, ("peer_link_rate_bytes_per_second", None), "Measured rate of the compact link to the peer", rates)?;
+    let bearers = || links().filter_map(|(peer, link)| Some((peer, link.bearer?)));
+    let slow = bearers().map(|(peer, bearer)| (peer, u32::from(bearer.slow)));
+    gauges(to, ("peer_link_slow", None), "1 while the bearer of the compact link counts as slow", slow)?;
+    let rates = bearers().map(|(peer, bearer)| (peer, bearer.bits_per_second / 8));
+    gauges(to, ("peer_link_bearer_bytes_per_second", None), "Measured rate of the bearer's slower direction", rates)?;
+    let today = links().filter_map(|(peer, link)| Some((peer, link.today?.bytes)));
+    gauges(
+        to,
+        ("peer_link_today", Some(Unit::Bytes)),
+        "Estimated IP bytes on the compact link since midnight UTC",
+        today,
+    )?;
+    let budgets = links().filter_map(|(peer, link)| Some((peer, link.today?.budget_bytes?)));
+    gauges(to, ("peer_link_daily_budget", Some(Unit::Bytes)), "The smaller of the two sites' daily budgets", budgets)?;
     let mut bytes = |name, help, value: fn(PeerLink) -> u64| {
         let mut metric = to.encode_descriptor(name, help, Some(&Unit::Bytes), MetricType::Counter)?;
         links().try_for_each(|(peer, link)| {

@@ -21,7 +21,8 @@ use crate::clock;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The hub detects these link problems directly. Reporting them would cost two reports for each outage.
-const LINK_PROBLEMS: [Reason; 5] = [
+const LINK_PROBLEMS: [Reason; 6] = [
+    Reason::LinkBudgetSpent,
     Reason::PeerUnreachable,
     Reason::PeerAuthenticationFailed,
     Reason::PeerRevoked,

@@ -14,7 +14,7 @@ use warren_room::{GapDirection, GapStatus, JoinRefusal, PeeringHealth, PeeringRe
 
 use super::domains::{Domains, Outage};
 use super::problems::{Finding, Reason};
-use super::{Sample, millis, site_state, standby, timestamp};
+use super::{Sample, links, millis, site_state, standby, timestamp};
 use crate::clock;
 use crate::link::Link;
 
@@ -93,6 +93,9 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
         let config = tally.config;
         let mut sample = tally.finish(outage, authentication_error);
         sample.summary.link = link.and_then(|link| link.peer_link(domain));
+        if let Some(link) = sample.summary.link {
+            links::diagnose(config, link, &mut sample.findings);
+        }
         if let Some(error) = link.and_then(|link| link.stream_failures()?.fault(domain, now)) {
             let (reason, message) =
                 (Reason::PeerProtocolError, format!("the compact link to {domain} was closed: {error}"));
@@ -112,6 +115,8 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
         }
         sample.summary.site.state =
             site_state::unpaired(link, domain).unwrap_or_else(|| site_state::of_link(config, &sample.summary));
+        let failure = link.and_then(|link| link.stream_failures()?.outgoing(domain, now));
+        site_state::report_unreachable_hub(config, &sample.summary, failure, &mut sample.findings);
         site_state::explain(config, &mut sample.summary, &mut sample.findings);
         let is_needed = sample.states.keys().any(|state| *state != PeeringState::Idle);
         standby::explain(config, &mut sample.summary, &mut sample.findings, is_needed);
@@ -336,7 +341,7 @@ fn remedy(reason: Reason) -> &'static str {
              store, run `recover` there. The warning ends when the messages arrive, or else after a day."
         }
         Reason::PeerLagging => {
-            "Check the peer's load and the bandwidth to it. On a slow link, set profile: Slow or HF on both sites."
+            "Check the peer's load and the bandwidth to it. If the link is slow, set profile: Auto on both sites."
         }
         _ => {
             "Check that the peer runs, and check DNS, port 5269 and the certificates in both directions. Both sites \

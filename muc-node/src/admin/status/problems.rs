@@ -82,6 +82,8 @@ reasons! {
     JoinRefused,
     UsersNotVouched,
     MessagesMissing,
+    LinkProfileMismatch,
+    LinkBudgetSpent,
     PeerLagging,
     PeerClockSkew,
     CopyDetached,
@@ -100,6 +102,8 @@ impl Reason {
             Self::DomainUnreachable | Self::PeerUnreachable | Self::PeerLagging => (5, 3),
             Self::PeerAuthenticationFailed | Self::PeerRejected | Self::JoinRefused | Self::UsersNotVouched => (2, 3),
             Self::StandbyNotReady => (5, 0),
+            // A busy machine can make a link look slow until its next probe.
+            Self::LinkProfileMismatch => (60, 0),
             _ => (0, 0),
         };
         (Duration::from_secs(delay), Duration::from_secs(linger))

@@ -8,6 +8,7 @@ use super::problems::{Finding, Reason};
 use super::timestamp;
 use crate::clock;
 use crate::link::Link;
+use crate::link::s2s::failures::Failure;
 
 const SITE_OFFLINE_REMEDY: &str = "If the site should be online, run `status` and `peer check hub` there. Both sites \
                                    keep their messages, and exchange them after the outage.";
@@ -55,6 +56,23 @@ pub(super) fn of_link(config: &PeerConfig, summary: &PeerSummary) -> SiteState {
     } else {
         SiteState::Untested
     }
+}
+
+/// Makes it an error that this site cannot reach its hub, even if it has no room that could show it yet.
+pub(super) fn report_unreachable_hub(
+    config: &PeerConfig,
+    summary: &PeerSummary,
+    failure: Option<&Failure>,
+    findings: &mut Vec<Finding>,
+) {
+    let is_hub = matches!(config.streams.pairing.as_ref().map(|pairing| &pairing.role), Some(PairingRole::Hub { .. }));
+    let Some(failure) = failure.filter(|_| is_hub && summary.site.state == SiteState::Offline && summary.peerings == 0)
+    else {
+        return;
+    };
+    findings.retain(|finding| finding.reason != Reason::PeerUnreachable);
+    let message = format!("this site cannot connect to its hub {}: {}", config.domain, failure.error);
+    findings.push(Finding::error(Reason::PeerUnreachable, &config.domain, message, HUB_OFFLINE_REMEDY));
 }
 
 /// Adapts the summary and the findings of a paired or invited peer to its state.

@@ -283,7 +283,7 @@ spec:
   rooms: {{localparts: [{ROOM}]}}
   endpoints: [{{host: 127.0.0.1, port: {port}, directTls: true}}]
   auth: {{pinnedSha256: [{pin:?}]}}
-  profile: Slow
+  profile: Auto
   timers: {{ackTimeout: 10s, retry: 5s}}
 "
         )

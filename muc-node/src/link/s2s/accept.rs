@@ -2,7 +2,6 @@
 
 use std::io;
 use std::net::IpAddr;
-use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -20,7 +19,7 @@ use warren_tls::{BoxedIo, ConnectionLimit};
 use super::certificates::method;
 use super::compact::handshake::{self as compact, Outcome};
 use super::dial::{send, verify};
-use super::traffic::Meter;
+use super::meter::Meter;
 use super::tuning::Tuning;
 use super::{Inbound, MAX_BATCH_STANZAS, Shared, StreamEvent};
 use crate::entropy;
@@ -117,9 +116,6 @@ struct Connection {
     meter: Meter,
     /// The settings of the site's slowest peer, which apply until the connection's domain is known.
     tuning: &'static Tuning,
-    /// A handle for changing the TCP options after authentication. It exists only until then, and only if the site has a
-    /// constrained link.
-    socket: Option<OwnedFd>,
     stream: Incoming,
     shutdown: watch::Receiver<bool>,
     /// The dialback verifications in progress.
@@ -145,8 +141,8 @@ impl Connection {
         tuning.configure(&socket).ok()?;
         let mut first = [0];
         timeout(silence_limit(tuning), socket.peek(&mut first)).await.ok()?.ok()?;
-        let handle = tuning.constrained.as_ref().map(|_| socket.as_fd().try_clone_to_owned()).transpose().ok()?;
-        let (io, meter) = Meter::wrap(Box::pin(socket));
+        // The TCP options change once the domain is known.
+        let (io, meter) = Meter::wrap_socket(socket, tuning.constrained.is_some()).ok()?;
         let tls = shared.certificates.has_own() || shared.policy.require_tls;
         let (policy, secrets) = (shared.policy.clone(), shared.secrets.borrow().clone());
         let stream = Incoming::new(&shared.domain, policy, shared.limits, secrets, tls, entropy::bytes().ok()?);
@@ -157,7 +153,6 @@ impl Connection {
             io,
             meter,
             tuning,
-            socket: handle,
             stream,
             shutdown,
             verifications,
@@ -174,7 +169,7 @@ impl Connection {
     /// Applies the settings of the first authenticated domain, and reports the domain if it is a peer.
     fn identify(&mut self) {
         let Some(domain) = self.stream.authenticated_domains().next() else { return };
-        if let Some(socket) = self.socket.take()
+        if let Some(socket) = self.meter.take_socket()
             && let Err(error) = self.shared.peers.tuning(domain).configure(&socket)
         {
             tracing::debug!(domain, %error, "cannot set the TCP options of an incoming S2S stream");

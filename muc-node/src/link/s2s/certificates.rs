@@ -411,7 +411,8 @@ mod tests {
     async fn compact_handshakes_are_small_and_resumed_with_the_same_certificates() {
         use tokio::io::AsyncReadExt;
 
-        use crate::link::s2s::traffic::{Meter, Traffic};
+        use crate::link::s2s::meter::Meter;
+        use crate::link::s2s::traffic::Traffic;
 
         let dir = tempfile::tempdir().unwrap();
         let ca = Ca::new(dir.path()).unwrap();

@@ -5,15 +5,17 @@
 //! | --- | --- | --- |
 //! | [`handshake`] | S2S thread | Authenticates the peer after TLS, or falls back to XML |
 //! | [`connection`] | S2S thread | Reads and writes an established connection |
-//! | [`chunk`], [`window`] | S2S thread | Acknowledgements, flow control and measurements |
+//! | [`chunk`] | S2S thread | Frames the acknowledgements, which drive [`warren_compact::flow`] |
+//! | [`adaptation`], [`budget`] | S2S thread | Publish the bearer and the day's bytes, and choose the timers |
 //! | [`links`], [`wire`] | Event loop | Connects the core's [relay](warren_node::relay) to the connections and the mesh |
 
+mod adaptation;
+mod budget;
 mod chunk;
 mod connection;
 pub(super) mod handshake;
 mod links;
 mod negotiations;
-mod window;
 mod wire;
 
 use tokio::sync::{mpsc, oneshot};
@@ -37,5 +39,7 @@ pub(super) enum Event {
     },
     /// The connection takes one buffer with about this many bytes of XML.
     Writable(usize),
+    /// The bearer has changed, or files have paused or resumed. The core must learn that before it writes again.
+    Changed,
     Closed(End),
 }

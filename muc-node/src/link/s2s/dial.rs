@@ -20,7 +20,7 @@ use super::accept::await_shutdown_with_grace;
 use super::failures::Failure;
 use super::handshake::{Internet, Opened, open};
 use super::outgoing::{Buffer, MIN_STANZA_LIMIT_BYTES};
-use super::{Shared, StreamEvent, compact};
+use super::{Shared, StreamEvent, preferred};
 
 /// The time allowed for writing one buffer on an ordinary link. A constrained link relies on the TCP user timeout, which
 /// does not expire while bytes move.
@@ -51,7 +51,7 @@ pub(super) async fn run(
         () = abandoned => return,
     };
     let event = match opened {
-        Ok(Opened::Compact(established)) => return compact::serve(shared, established).await,
+        Ok(Opened::Compact(established)) => return preferred::serve(shared.clone(), &domain, established).await,
         Ok(Opened::Verified(_)) => unreachable!("only Purpose::Verify yields a verdict"),
         Ok(Opened::Xml(io, stream)) => {
             drop(shared.events.send(StreamEvent::Online(domain.clone())));

@@ -9,6 +9,7 @@ use warren_stream::CloseReason;
 
 use super::compact::{self, End};
 use super::failures::{Failure, Failures};
+use super::redial::Redial;
 use super::tuning::Tuning;
 use super::{Open, State, StreamEvent, Streams};
 use crate::link::LinkEvent;
@@ -100,7 +101,8 @@ impl Open {
     fn handle_failure(&mut self, domain: Box<str>, failure: Failure, failures: &mut Failures, now: Duration) {
         let site = self.site.borrow();
         let peer = site.peers.get(&domain).filter(|_| !failure.reached_server());
-        let max_delay = peer.map_or(Duration::MAX, |peer| Tuning::of(peer.profile()).max_retry_delay);
+        let failing_for = self.traffic.get(&domain).map(|traffic| traffic.failing_for());
+        let max_delay = peer.map_or(Duration::MAX, |peer| Redial::new(Tuning::of(peer), failing_for).max_pause());
         let Some(wait) = self.outgoing.on_failed(&domain, max_delay, now) else { return };
         if peer.is_none() || failures.outgoing(&domain, now).is_none_or(|last| last.error != failure.error) {
             tracing::info!(%domain, retry_ms = wait.as_millis(), "cannot open an S2S stream: {}", failure.error);

@@ -17,6 +17,7 @@ use super::pairing::keyring::Keyring;
 use super::peers::Peers;
 use super::resolve::Resolver;
 use super::traffic::TrafficTable;
+use super::usage::UsageWriter;
 
 /// Returns the shared state for the domain `rooms.lit`, and the sender that shuts its streams down. Dialback is
 /// enabled, and there is no TLS and no FederationPeer. The channels to the event loop are closed, so a test must
@@ -35,6 +36,7 @@ pub(super) fn shared(dns: SocketAddr) -> (Shared, watch::Sender<bool>) {
         keyring: Keyring::without_store(),
         peers: Peers::new(Arc::default()).1,
         traffic: TrafficTable::default(),
+        usage: UsageWriter::without_store(),
         negotiations: Negotiations::default(),
         events: mpsc::unbounded_channel().0,
         stanzas: mpsc::channel(1).0,

@@ -3,16 +3,16 @@
 
 mod timer;
 
+use std::collections::VecDeque;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
-use futures::stream::{FuturesUnordered, StreamExt};
 use tokio::io::AsyncReadExt;
 use tokio::net::TcpSocket;
-use tokio::time::{Instant, sleep, timeout, timeout_at};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 use warren_admin::Authentication;
 use warren_model::{AuthMethod, Endpoint, PeerStreams};
 use warren_stream::CloseReason;
@@ -27,14 +27,18 @@ use super::certificates::{Offer, method};
 use super::compact::handshake::{self as compact, Established, Outcome};
 use super::deny::is_denied;
 use super::failures::{DnsFailure, NoAddress, NoConnection, NotAuthenticated};
+use super::meter::Meter;
+use super::redial::{FIRST_QUICK_DELAY, QUICK_TIMEOUT, Redial};
 use super::resolve::{MAX_SERVERS, Resolver, Target, ip_literal};
-use super::traffic::{Estimate, Meter};
+use super::traffic::Estimate;
 use super::tuning::Tuning;
 
 /// The factor by which the dialback timeout grows each time an unanswered key is retried on a new stream.
 const DIALBACK_BACKOFF: u32 = 4;
 /// The time allowed for trying the addresses of one domain, in connect timeouts. No further attempt starts after it.
 const DOMAIN_CONNECT_TIMEOUTS: u32 = 6;
+/// With `Auto`, a longer TCP handshake suggests a bearer that cannot afford a post-quantum key exchange.
+const MAX_POST_QUANTUM_CONNECT_TIME: Duration = Duration::from_millis(500);
 
 /// DNS and TCP. Tests substitute a network that opens no socket.
 pub(super) trait Network: Sync {
@@ -43,7 +47,11 @@ pub(super) trait Network: Sync {
     fn resolve(&self, domain: &str, endpoints: &[Endpoint])
     -> impl Future<Output = anyhow::Result<Vec<Target>>> + Send;
 
-    fn connect(&self, address: SocketAddr, tuning: &Tuning) -> impl Future<Output = io::Result<BoxedIo>> + Send;
+    fn connect(
+        &self,
+        address: SocketAddr,
+        tuning: &Tuning,
+    ) -> impl Future<Output = io::Result<(BoxedIo, Meter)>> + Send;
 }
 
 /// The real network.
@@ -54,13 +62,20 @@ impl Network for Internet<'_> {
         if endpoints.is_empty() { self.0.targets(domain).await } else { self.0.endpoints(endpoints).await }
     }
 
-    async fn connect(&self, address: SocketAddr, tuning: &Tuning) -> io::Result<BoxedIo> {
+    async fn connect(&self, address: SocketAddr, tuning: &Tuning) -> io::Result<(BoxedIo, Meter)> {
         let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
         tuning.clamp_segments(&socket)?;
         let socket = socket.connect(address).await?;
         tuning.configure(&socket)?;
-        Ok(Box::pin(socket))
+        Meter::wrap_socket(socket, tuning.constrained.is_some())
     }
+}
+
+/// An established TCP connection.
+struct Connected {
+    io: BoxedIo,
+    meter: Meter,
+    connect_time: Duration,
 }
 
 /// The result of a successful handshake.
@@ -83,6 +98,35 @@ pub(super) async fn open(
     purpose: Purpose,
     is_committed: &AtomicBool,
 ) -> anyhow::Result<Opened> {
+    let handshake = begin(shared, network, domain, purpose, is_committed).await?;
+    let started_at = Instant::now();
+    let opened = handshake.unless_shut_down(handshake.try_each_address()).await;
+    if let Some(traffic) = shared.traffic.get(domain) {
+        if opened.is_ok() { traffic.record_connection() } else { traffic.record_failed_attempt(started_at) }
+    }
+    opened
+}
+
+/// Opens a stream for stanzas to one address of a peer.
+pub(super) async fn open_at(
+    shared: &Shared,
+    network: &impl Network,
+    domain: &str,
+    target: Target,
+) -> anyhow::Result<Opened> {
+    let is_committed = AtomicBool::new(false);
+    let handshake = begin(shared, network, domain, Purpose::Stanzas, &is_committed).await?;
+    handshake.unless_shut_down(handshake.try_direct_tls_first(target, None)).await
+}
+
+/// Fails if the domain must not be dialled.
+async fn begin<'a, N: Network>(
+    shared: &'a Shared,
+    network: &'a N,
+    domain: &'a str,
+    purpose: Purpose,
+    is_committed: &'a AtomicBool,
+) -> anyhow::Result<Handshake<'a, N>> {
     if shared.policy.blocked.contains(domain) {
         bail!("spec.transport.s2s.blocked lists it");
     }
@@ -103,11 +147,8 @@ pub(super) async fn open(
     if peer.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub()) {
         bail!(NoConnection(anyhow!("the site is not connected, and only it can open the connection")));
     }
-    let handshake = Handshake { shared, network, domain, peer, tuning, purpose, is_committed };
-    tokio::select! {
-        opened = handshake.try_each_address() => opened,
-        () = await_shutdown_with_grace(&shared.shutdown, Duration::ZERO) => bail!("all streams are shutting down"),
-    }
+    let redial = Redial::new(tuning, shared.traffic.get(domain).map(|traffic| traffic.failing_for()));
+    Ok(Handshake { shared, network, domain, peer, tuning, redial, purpose, is_committed })
 }
 
 struct Handshake<'a, N> {
@@ -116,13 +157,21 @@ struct Handshake<'a, N> {
     domain: &'a str,
     peer: PeerStreams,
     tuning: &'static Tuning,
+    redial: Redial,
     purpose: Purpose,
     is_committed: &'a AtomicBool,
 }
 
 impl<N: Network> Handshake<'_, N> {
+    async fn unless_shut_down(&self, opening: impl Future<Output = anyhow::Result<Opened>>) -> anyhow::Result<Opened> {
+        tokio::select! {
+            opened = opening => opened,
+            () = await_shutdown_with_grace(&self.shared.shutdown, Duration::ZERO) => bail!("all streams are shutting down"),
+        }
+    }
+
     async fn try_each_address(&self) -> anyhow::Result<Opened> {
-        let deadline = Instant::now() + self.tuning.connect_timeout * DOMAIN_CONNECT_TIMEOUTS;
+        let deadline = Instant::now() + self.redial.patience() * DOMAIN_CONNECT_TIMEOUTS;
         let resolving = self.network.resolve(self.domain, &self.peer.endpoints);
         let resolved = timeout_at(deadline, resolving).await.context("the DNS lookup timed out").flatten();
         let mut targets = resolved.map_err(NoAddress)?;
@@ -135,8 +184,23 @@ impl<N: Network> Handshake<'_, N> {
             "spec.transport.s2s.deniedNetworks (link-local by default) covers all of its addresses: change that list, \
              or name the server in spec.endpoints of a FederationPeer"
         );
-        for target in targets.into_iter().take(MAX_SERVERS) {
-            match self.try_direct_tls_first(target).await {
+        targets.truncate(MAX_SERVERS);
+        let mut untried = VecDeque::from(targets.clone());
+        while let Some(&next) = untried.front() {
+            let (target, connected) = tokio::select! {
+                biased;
+                connected = self.connect(next.addr, self.redial.patience()) => (next, connected),
+                (target, connected) = self.connect_quickly(&targets, next) => (target, Ok(connected)),
+            };
+            untried.retain(|other| *other != target);
+            let opened = match connected {
+                Ok(connected) => {
+                    targets.retain(|other| *other != target);
+                    self.try_direct_tls_first(target, Some(connected)).await
+                }
+                Err(error) => Err(error),
+            };
+            match opened {
                 Ok(opened) => return Ok(opened),
                 Err(error) => last = error.context(target.addr),
             }
@@ -153,19 +217,19 @@ impl<N: Network> Handshake<'_, N> {
 
     /// Opens a stream to one address. For a peer that may be a Warren site, direct TLS is tried even on a STARTTLS port.
     /// If that fails, STARTTLS follows at once, and it offers the compact link too.
-    async fn try_direct_tls_first(&self, target: Target) -> anyhow::Result<Opened> {
+    async fn try_direct_tls_first(&self, target: Target, connected: Option<Connected>) -> anyhow::Result<Opened> {
         if self.peer.pairing.is_some() {
-            return self.try_address(Target { direct_tls: true, ..target }).await;
+            return self.try_address(Target { direct_tls: true, ..target }, connected).await;
         }
         let negotiations = &self.shared.negotiations;
         if target.direct_tls || !self.offers_compact() || !negotiations.should_probe(self.domain) {
-            return self.try_address(target).await;
+            return self.try_address(target, connected).await;
         }
-        match self.try_address(Target { direct_tls: true, ..target }).await {
+        match self.try_address(Target { direct_tls: true, ..target }, connected).await {
             Err(error) if !error.is::<NoConnection>() && !error.is::<NotAuthenticated>() => {
                 tracing::debug!(domain = self.domain, "direct TLS failed, trying STARTTLS: {error:#}");
                 negotiations.record_failed_probe(self.domain);
-                self.try_address(target).await
+                self.try_address(target, None).await
             }
             result => result,
         }
@@ -178,15 +242,22 @@ impl<N: Network> Handshake<'_, N> {
     /// connection may lead to a Warren node that has vanished. The verification request is then lost, and Prosody sends
     /// another only when it receives a second key. The second key needs a new stream, because on the same stream it
     /// would reset Prosody's record of the first key.
-    async fn try_address(&self, target: Target) -> anyhow::Result<Opened> {
+    async fn try_address(&self, target: Target, mut connected: Option<Connected>) -> anyhow::Result<Opened> {
         let mut factor = 1;
         loop {
-            let (io, meter) = Meter::wrap(self.connect(target.addr).await.map_err(NoConnection)?);
+            let Connected { io, meter, connect_time } = match connected.take() {
+                Some(connected) => connected,
+                None => self.connect(target.addr, self.redial.patience()).await?,
+            };
             if let Some(traffic) = self.shared.traffic.get(self.domain) {
                 meter.attribute_to(traffic);
             }
-            let mut timer = Timer::new(self.tuning, meter, factor);
-            if let Some(opened) = self.try_stream(io, target.direct_tls, &mut timer).await? {
+            let mut timer = Timer::new(self.tuning, self.redial, connect_time, meter, factor);
+            if let Some(mut opened) = self.try_stream(io, target.direct_tls, &mut timer).await? {
+                match &mut opened {
+                    Opened::Compact(established) => established.address = Some(target.addr),
+                    _ => drop(timer.meter().take_socket()),
+                }
                 return Ok(opened);
             }
             let waited = timer.dialback_timeout();
@@ -211,20 +282,28 @@ impl<N: Network> Handshake<'_, N> {
         anyhow!("no response to the dialback key in {} s: can it resolve and reach this service?", waited.as_secs())
     }
 
-    /// Opens a TCP connection. For a peer, further attempts start while the first is pending, and the first result counts.
-    async fn connect(&self, address: SocketAddr) -> anyhow::Result<BoxedIo> {
-        let interval = self.tuning.redial_interval.filter(|_| self.shared.peers.contains(self.domain));
-        let mut attempts = FuturesUnordered::new();
-        let first = async {
-            loop {
-                attempts.push(self.network.connect(address, self.tuning));
-                tokio::select! {
-                    Some(result) = attempts.next() => return result,
-                    () = sleep(interval.unwrap_or(Duration::MAX)) => {}
+    async fn connect(&self, address: SocketAddr, limit: Duration) -> anyhow::Result<Connected> {
+        let start = Instant::now();
+        let result = timeout(limit, self.network.connect(address, self.tuning)).await;
+        let result = result.ok().context("the TCP connection timed out").and_then(|connected| Ok(connected?));
+        let (io, meter) = result.map_err(NoConnection)?;
+        Ok(Connected { io, meter, connect_time: start.elapsed() })
+    }
+
+    /// Makes [quick attempts](super::redial) to all targets in turn, starting after `pending`, until one succeeds.
+    async fn connect_quickly(&self, targets: &[Target], pending: Target) -> (Target, Connected) {
+        if let Some(interval) = self.redial.quick_interval() {
+            let mut next_at = Instant::now() + FIRST_QUICK_DELAY;
+            let first = targets.iter().position(|target| *target == pending).map_or(0, |index| index + 1);
+            for target in targets.iter().cycle().skip(first) {
+                sleep_until(next_at).await;
+                next_at += interval;
+                if let Ok(connected) = self.connect(target.addr, QUICK_TIMEOUT).await {
+                    return (*target, connected);
                 }
             }
-        };
-        Ok(timeout(self.tuning.connect_timeout, first).await.ok().context("the TCP connection timed out")??)
+        }
+        std::future::pending().await
     }
 
     /// Negotiates one stream. Returns `None` if the dialback key gets no response in time.
@@ -296,6 +375,15 @@ impl<N: Network> Handshake<'_, N> {
         )
     }
 
+    fn needs_small_handshake(&self, timer: &Timer) -> bool {
+        if !self.tuning.is_adaptive() {
+            return self.tuning.constrained.is_some();
+        }
+        let bearer = self.shared.traffic.get(self.domain).and_then(|traffic| traffic.history()?.0.bearer());
+        bearer.is_some_and(|bearer| bearer.is_slow)
+            || self.shared.peers.is_auto(self.domain) && timer.connect_time() > MAX_POST_QUANTUM_CONNECT_TIME
+    }
+
     /// Runs the TLS handshake, and then that of the compact link if the server selects it. If the server's certificate
     /// is invalid, only dialback can identify the server, so this fails unless dialback is allowed. Sets `proof` to
     /// the method that identifies the server.
@@ -307,7 +395,7 @@ impl<N: Network> Handshake<'_, N> {
         proof: &mut Authentication,
     ) -> anyhow::Result<Outcome> {
         let Self { shared, domain, peer, .. } = self;
-        let offer = Offer { is_direct, is_small: self.tuning.constrained.is_some(), compact: self.offers_compact() };
+        let offer = Offer { is_direct, is_small: self.needs_small_handshake(timer), compact: self.offers_compact() };
         // A hub with `requireTls: false` and no certificate accepts TLS only while it has a paired peer.
         let step = if peer.pairing.is_some() { "TLS (is this the hub, and has it invited this site?)" } else { "TLS" };
         let secured = timer.limit(shared.certificates.connect((domain, peer), io, offer)).await?.context(step)?;

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use warren_model::{PeerConfig, PeerStreams};
 use warren_room::Site;
 
-use super::tuning::Tuning;
+use super::tuning::{NORMAL, Tuning};
 
 /// Read access to the configured FederationPeer objects. The event loop keeps them up to date.
 #[derive(Clone)]
@@ -33,6 +33,15 @@ impl Peers {
     /// Whether the domain is a paired peer.
     pub fn is_paired(&self, domain: &str) -> bool {
         self.site.borrow().peers.get(domain).is_some_and(|peer| peer.streams.pairing.is_some())
+    }
+
+    /// Whether the domain is a peer with the profile `Auto`.
+    pub fn is_auto(&self, domain: &str) -> bool {
+        self.site.borrow().peers.get(domain).is_some_and(|peer| peer.auto.is_some())
+    }
+
+    pub fn daily_budget(&self, domain: &str) -> Option<u64> {
+        self.site.borrow().peers.get(domain)?.daily_budget_bytes
     }
 
     /// Whether the domain is this site's hub, and this site is or knows its standby.
@@ -72,12 +81,12 @@ impl Peers {
 
     /// The connection settings for a domain. A domain that is not a peer gets those of an ordinary link.
     pub fn tuning(&self, domain: &str) -> &'static Tuning {
-        Tuning::of(self.site.borrow().peers.get(domain).map(PeerConfig::profile).unwrap_or_default())
+        self.site.borrow().peers.get(domain).map_or(&NORMAL, Tuning::of)
     }
 
     /// The connection settings of the slowest peer. They apply to an incoming connection until its domain is known.
     pub fn slowest(&self) -> &'static Tuning {
-        Tuning::of(self.site.borrow().peers.values().map(PeerConfig::profile).max().unwrap_or_default())
+        self.site.borrow().peers.values().map(Tuning::of).max_by_key(|tuning| tuning.stall_timeout).unwrap_or(&NORMAL)
     }
 
     /// Completes when the site's configuration changes.

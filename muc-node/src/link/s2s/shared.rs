@@ -16,6 +16,7 @@ use super::peers::Peers;
 use super::resolve::Resolver;
 use super::secrets::Secrets;
 use super::traffic::TrafficTable;
+use super::usage::UsageWriter;
 
 /// The state shared by all connections. When the last reference is dropped, the channel `events` closes.
 pub(super) struct Shared {
@@ -28,6 +29,7 @@ pub(super) struct Shared {
     pub keyring: Keyring,
     pub peers: Peers,
     pub traffic: TrafficTable,
+    pub usage: UsageWriter,
     pub negotiations: Negotiations,
     pub events: mpsc::UnboundedSender<StreamEvent>,
     pub stanzas: mpsc::Sender<Vec<Inbound>>,

@@ -20,6 +20,7 @@ use super::outgoing::Outgoing;
 use super::pairing::keyring::Keyring;
 use super::peers::Peers;
 use super::traffic::TrafficTable;
+use super::usage::UsageWriter;
 use super::{INITIAL_RETRY_DELAY, Open, Shared, accept};
 use crate::link::{LinkEvent, LinkOptions, decoder_limits};
 
@@ -64,6 +65,7 @@ impl Open {
             keyring: Keyring::start(&options.store, &service.domain, peers.clone(), stream_events_tx.clone())?,
             peers,
             traffic: traffic.clone(),
+            usage: UsageWriter::start(&options.store, traffic.clone(), stream_events_tx.clone())?,
             negotiations,
             events: stream_events_tx,
             stanzas: stanzas_tx,

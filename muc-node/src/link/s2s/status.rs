@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use warren_admin::{Encoding, PeerLink};
+use warren_admin::{Encoding, LinkBearer, LinkUsage, PeerLink};
 use warren_pairing::{Refusal, Standing};
 
 use super::pairing::stored::Stored;
@@ -16,7 +16,18 @@ impl Streams {
         let (traffic, is_xml) = (open.traffic.get(domain)?, open.outgoing.is_online(domain));
         let estimate =
             Some(traffic.estimate()).filter(|_| is_xml || open.links.relay.holds(domain)).unwrap_or_default();
+        let report = open.links.relay.last_report(domain);
         Some(PeerLink {
+            bearer: report.and_then(|report| report.bearer).map(|bearer| LinkBearer {
+                slow: bearer.is_slow,
+                bits_per_second: bearer.bits_per_second,
+                at_least: bearer.is_lower_bound,
+            }),
+            today: report.map(|report| report.usage).map(|usage| LinkUsage {
+                bytes: usage.bytes,
+                budget_bytes: usage.budget_bytes,
+                spent: usage.is_spent,
+            }),
             encoding: if open.links.relay.carries(domain) {
                 Some(Encoding::Compact)
             } else {

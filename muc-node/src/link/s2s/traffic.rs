@@ -1,20 +1,18 @@
 //! Counts the bytes on the connections to each peer, and holds the measurements of the link to that peer.
 
 use std::collections::BTreeMap;
-use std::io;
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
-use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
-use tokio::time::{Instant, sleep_until};
+use tokio::time::Instant;
 use warren_admin::Authentication;
+use warren_compact::flow::History;
+use warren_model::DailyUsage;
 use warren_node::LinkReport;
 use warren_room::Site;
-use warren_tls::BoxedIo;
 
 use super::lock;
+use super::usage::DailyCount;
 
 /// The [`Traffic`] of each peer.
 #[derive(Clone, Debug, Default)]
@@ -37,6 +35,10 @@ impl TrafficTable {
         }
     }
 
+    pub fn all(&self) -> Vec<(Box<str>, Traffic)> {
+        lock(&self.0).iter().map(|(domain, traffic)| (domain.clone(), traffic.clone())).collect()
+    }
+
     /// `None` if the domain is not a peer.
     pub fn get(&self, domain: &str) -> Option<Traffic> {
         lock(&self.0).get(domain).cloned()
@@ -55,13 +57,23 @@ struct TrafficState {
     /// Bytes have crossed one of the peer's connections since the last report.
     has_moved: bool,
     compact: CompactProgress,
+    /// What the last compact connection has measured, and the origin of its times.
+    history: Option<(History, Instant)>,
+    today: DailyCount,
+    /// The start of the first of the attempts that have failed in a row.
+    failing_since: Option<Instant>,
+    /// The returns to a preferred address that have followed each other closely, and the time of the last.
+    returns: Option<(u32, Instant)>,
 }
 
-/// TCP payload, including TLS handshakes.
+/// The bytes of all connections, including TLS handshakes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Totals {
+    /// TCP payload.
     pub sent: u64,
     pub received: u64,
+    /// An estimate for both directions.
+    pub ip_bytes: u64,
 }
 
 /// The measured properties of a link.
@@ -78,6 +90,8 @@ pub(super) struct CompactProgress {
     pub pending_bytes: usize,
     pub receiving: bool,
     pub moved: bool,
+    pub usage: DailyUsage,
+    pub pauses_files: bool,
 }
 
 impl Traffic {
@@ -97,6 +111,40 @@ impl Traffic {
         lock(&self.0).estimate = estimate;
     }
 
+    pub fn history(&self) -> Option<(History, Instant)> {
+        lock(&self.0).history
+    }
+
+    pub fn set_history(&self, history: History, origin: Instant) {
+        lock(&self.0).history = Some((history, origin));
+    }
+
+    pub fn with_today<T>(&self, access: impl FnOnce(&mut DailyCount) -> T) -> T {
+        access(&mut lock(&self.0).today)
+    }
+
+    /// The time since the first of the attempts that have failed in a row.
+    pub fn failing_for(&self) -> Duration {
+        lock(&self.0).failing_since.map_or(Duration::ZERO, |since| since.elapsed())
+    }
+
+    pub fn record_failed_attempt(&self, started_at: Instant) {
+        lock(&self.0).failing_since.get_or_insert(started_at);
+    }
+
+    pub fn record_connection(&self) {
+        lock(&self.0).failing_since = None;
+    }
+
+    /// The number of returns to a preferred address in a row, unless the last is older than `max_age`.
+    pub fn recent_returns(&self, max_age: Duration) -> u32 {
+        lock(&self.0).returns.filter(|(_, at)| at.elapsed() < max_age).map_or(0, |(count, _)| count)
+    }
+
+    pub fn record_return(&self, count: u32) {
+        lock(&self.0).returns = Some((count, Instant::now()));
+    }
+
     pub fn record_compact(&self, progress: CompactProgress) {
         let compact = &mut lock(&self.0).compact;
         *compact = CompactProgress { moved: compact.moved || progress.moved, ..progress };
@@ -109,161 +157,20 @@ impl Traffic {
         let (progress, has_moved) = (state.compact, state.has_moved);
         (state.compact.moved, state.has_moved) = (false, false);
         if compact {
-            let CompactProgress { pending_bytes, receiving, moved } = progress;
-            LinkReport { compact, round_trip, pending_bytes, receiving, moved }
+            let CompactProgress { pending_bytes, receiving, moved, usage, pauses_files } = progress;
+            let bearer = state.history.and_then(|(history, _)| history.bearer());
+            LinkReport { compact, round_trip, pending_bytes, receiving, moved, bearer, usage, pauses_files }
         } else {
             LinkReport { round_trip, moved: has_moved, ..LinkReport::default() }
         }
     }
 
-    fn add(&self, bytes: Totals, has_moved: bool) {
+    pub fn add(&self, bytes: Totals, has_moved: bool) {
         let mut state = lock(&self.0);
         state.totals.sent += bytes.sent;
         state.totals.received += bytes.received;
+        state.totals.ip_bytes += bytes.ip_bytes;
+        state.today.add(bytes.ip_bytes);
         state.has_moved |= has_moved;
-    }
-}
-
-/// Observes one connection below its TLS layer, where bytes arrive long before their record is complete.
-#[derive(Clone, Debug)]
-pub(super) struct Meter(Arc<Mutex<MeterState>>);
-
-#[derive(Debug)]
-struct MeterState {
-    last_arrival: Instant,
-    /// The connection's own counters, until its peer is known.
-    traffic: Traffic,
-    is_attributed: bool,
-}
-
-impl Meter {
-    /// Returns the observed connection and its meter.
-    pub fn wrap(io: BoxedIo) -> (BoxedIo, Self) {
-        let state = MeterState { last_arrival: Instant::now(), traffic: Traffic::default(), is_attributed: false };
-        let meter = Self(Arc::new(Mutex::new(state)));
-        (Box::pin(Metered { io, meter: meter.clone(), is_blocked: false }), meter)
-    }
-
-    /// Adds the connection's past and future bytes to `traffic`. Only the first call has an effect.
-    pub fn attribute_to(&self, traffic: Traffic) {
-        let mut state = lock(&self.0);
-        if !std::mem::replace(&mut state.is_attributed, true) {
-            traffic.add(state.traffic.totals(), false);
-            state.traffic = traffic;
-        }
-    }
-
-    pub fn last_arrival(&self) -> Instant {
-        lock(&self.0).last_arrival
-    }
-
-    /// Completes when no byte has arrived for `limit`, counted from this call at the earliest.
-    pub async fn silence(&self, limit: Duration) {
-        let mut since = Instant::now();
-        loop {
-            sleep_until(since + limit).await;
-            match self.last_arrival() {
-                arrival if arrival > since => since = arrival,
-                _ => return,
-            }
-        }
-    }
-
-    /// Runs `step`, unless no byte arrives for `limit`.
-    pub async fn unless_silent<T>(&self, limit: Duration, step: impl Future<Output = T>) -> anyhow::Result<T> {
-        tokio::select! {
-            result = step => Ok(result),
-            () = self.silence(limit) => anyhow::bail!("nothing arrived for {} s during the handshake", limit.as_secs()),
-        }
-    }
-}
-
-struct Metered {
-    io: BoxedIo,
-    meter: Meter,
-    /// The socket refused the last write.
-    is_blocked: bool,
-}
-
-impl Metered {
-    fn count_write(&mut self, result: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
-        // A write proves progress only if it had to wait, because a socket accepts some bytes even during an outage.
-        let was_blocked = std::mem::replace(&mut self.is_blocked, result.is_pending());
-        if let Poll::Ready(Ok(bytes)) = result {
-            lock(&self.meter.0).traffic.add(Totals { sent: bytes as u64, received: 0 }, was_blocked);
-        }
-        result
-    }
-}
-
-impl AsyncRead for Metered {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        let before = buf.filled().len();
-        ready!(self.io.as_mut().poll_read(cx, buf))?;
-        if let received @ 1.. = (buf.filled().len() - before) as u64 {
-            let mut state = lock(&self.meter.0);
-            state.last_arrival = Instant::now();
-            state.traffic.add(Totals { sent: 0, received }, true);
-        }
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncWrite for Metered {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
-        let result = self.io.as_mut().poll_write(cx, buf);
-        self.count_write(result)
-    }
-
-    fn poll_write_vectored(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bufs: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let result = self.io.as_mut().poll_write_vectored(cx, bufs);
-        self.count_write(result)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.io.is_write_vectored()
-    }
-
-    fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.io.as_mut().poll_flush(cx)
-    }
-
-    fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        self.io.as_mut().poll_shutdown(cx)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::io::{AsyncReadExt, AsyncWriteExt};
-    use tokio::time::sleep;
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn a_step_times_out_only_after_its_bytes_stop_arriving() {
-        let (local, mut remote) = tokio::io::duplex(64);
-        let (mut io, meter) = Meter::wrap(Box::pin(local));
-        let (limit, start) = (Duration::from_secs(10), Instant::now());
-        let trickle = async {
-            for _ in 0..20 {
-                sleep(Duration::from_secs(9)).await;
-                remote.write_all(b"x").await.unwrap();
-            }
-        };
-        let mut record = [0; 21];
-        let (result, ()) = tokio::join!(meter.unless_silent(limit, io.read_exact(&mut record)), trickle);
-        assert!(result.is_err());
-        assert_eq!(start.elapsed().as_secs(), 20 * 9 + 10);
-
-        let traffic = Traffic::default();
-        meter.attribute_to(traffic.clone());
-        io.write_all(b"abc").await.unwrap();
-        assert_eq!(traffic.totals(), Totals { sent: 3, received: 20 });
-        assert!(!traffic.take_report(false).moved, "a write that did not wait proves nothing");
     }
 }

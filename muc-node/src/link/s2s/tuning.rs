@@ -5,29 +5,27 @@ use std::os::fd::AsFd;
 use std::time::Duration;
 
 use socket2::{SockRef, TcpKeepalive};
-use warren_model::LinkProfile;
+use warren_model::{LinkProfile, PeerConfig};
 
 use crate::link::MAX_UNSENT_BYTES;
 
 /// The connection settings for one link profile.
 #[derive(Debug)]
 pub(super) struct Tuning {
-    /// The time allowed for a TCP handshake.
+    /// The time allowed for a TCP handshake. A peer gets more after a failure: see [`Redial`](super::redial::Redial).
     pub connect_timeout: Duration,
-    /// While a peer's address does not respond, a further TCP handshake starts at this interval, because the kernel
-    /// repeats a SYN with exponential backoff. `None` if the link cannot carry the additional SYNs.
-    pub redial_interval: Option<Duration>,
-    /// Caps the backoff after a peer could not be reached.
-    pub max_retry_delay: Duration,
+    /// Whether the link can carry further SYNs while an attempt is pending.
+    pub has_quick_attempts: bool,
     /// A connection is dropped if TCP data stays unacknowledged for this long. Keepalives start after the same idle time.
+    /// An established compact link has its own timeouts instead.
     pub stall_timeout: Duration,
     /// Caps a measured round trip, so that a server cannot extend its timeouts at will.
     pub max_round_trip: Duration,
-    /// `None` for an ordinary link.
+    /// `None` for an ordinary link with XML streams.
     pub constrained: Option<Constrained>,
 }
 
-/// The additional settings for a link with little bandwidth.
+/// The additional settings for a link that may have little bandwidth.
 #[derive(Debug)]
 pub(super) struct Constrained {
     /// The TCP maximum segment size. A segment must cross the link well within the kernel's retransmission timeout,
@@ -35,97 +33,129 @@ pub(super) struct Constrained {
     pub segment_bytes: u16,
     /// A handshake may take this long, provided that it is never silent for [`Tuning::stall_timeout`].
     pub handshake_limit: Duration,
-    /// The part of a compact link's acknowledgement timeout that does not depend on the round trip.
-    pub min_ack_timeout: Duration,
-    /// How long a site without output waits before it dials. A peer that has output dials at once, and its handshake
-    /// must have arrived by then, so that the two do not compete for the link.
-    pub idle_dial_delay: Duration,
-    /// The shortest time between two statements about pairings, which leaves most of the link to chat.
-    pub statement_interval: Duration,
-    /// The timers of the link to a hub that has a standby. `None` if the link cannot afford shorter ones.
-    pub failover: Option<FailoverTimers>,
+    pub timers: LinkTimers,
+    /// Replaces `timers` while the bearer is fast. Only a link that has them probes its bearer.
+    pub fast_timers: Option<LinkTimers>,
 }
 
-/// The sum of these is the time in which an idle site notices that its hub has fallen silent.
+/// The timers of an established compact link.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct FailoverTimers {
+pub(super) struct LinkTimers {
+    pub liveness: Liveness,
+    /// Replaces `liveness` on the link to a hub that has a standby. `None` if the link cannot afford that.
+    pub failover: Option<Liveness>,
+    /// The shortest time between two statements about pairings, which leaves most of the link to chat.
+    pub statement_interval: Duration,
+}
+
+/// The sum of these is the time in which an idle dialler notices that its peer has fallen silent.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Liveness {
+    /// The dialler requests an acknowledgement after this long without input.
     pub keepalive_interval: Duration,
-    /// Replaces [`Constrained::min_ack_timeout`]. It must exceed the interval of a busy hub's heartbeats.
+    /// The part of the acknowledgement timeout that does not depend on the round trip. It must exceed the interval of a
+    /// busy peer's heartbeats.
     pub min_ack_timeout: Duration,
+}
+
+impl Liveness {
+    const fn from_secs(keepalive_interval: u64, min_ack_timeout: u64) -> Self {
+        Self {
+            keepalive_interval: Duration::from_secs(keepalive_interval),
+            min_ack_timeout: Duration::from_secs(min_ack_timeout),
+        }
+    }
 }
 
 /// The `TCP_NOTSENT_LOWAT` on a constrained link.
 const MAX_CONSTRAINED_UNSENT_BYTES: u32 = 4 << 10;
 
-const NORMAL: Tuning = Tuning {
+const FAST_TIMERS: LinkTimers = LinkTimers {
+    liveness: Liveness::from_secs(30, 20),
+    failover: Some(Liveness::from_secs(8, 18)),
+    statement_interval: Duration::ZERO,
+};
+
+const SLOW_TIMERS: LinkTimers = LinkTimers {
+    liveness: Liveness::from_secs(100, 30),
+    failover: Some(Liveness::from_secs(45, 30)),
+    statement_interval: Duration::from_secs(3),
+};
+
+const SLOW_LINK: Constrained = Constrained {
+    segment_bytes: 536,
+    handshake_limit: Duration::from_mins(10),
+    timers: SLOW_TIMERS,
+    fast_timers: None,
+};
+
+/// For XML streams with the profile `Normal`, and for domains that are not peers.
+pub(super) const NORMAL: Tuning = Tuning {
     connect_timeout: Duration::from_secs(10),
-    redial_interval: Some(Duration::from_secs(2)),
-    max_retry_delay: Duration::from_secs(1),
+    has_quick_attempts: true,
     stall_timeout: Duration::from_secs(30),
     max_round_trip: Duration::from_secs(5),
     constrained: None,
 };
 
-/// The settings of the compact link between paired sites on an ordinary link. They do not affect the socket.
-const UNCONSTRAINED: Constrained = Constrained {
-    segment_bytes: 8192,
-    handshake_limit: Duration::from_mins(1),
-    min_ack_timeout: Duration::from_secs(30),
-    idle_dial_delay: Duration::ZERO,
-    statement_interval: Duration::ZERO,
-    failover: Some(FailoverTimers {
-        keepalive_interval: Duration::from_secs(8),
-        min_ack_timeout: Duration::from_secs(18),
-    }),
-};
-
 const SLOW: Tuning = Tuning {
     connect_timeout: Duration::from_secs(30),
-    redial_interval: Some(Duration::from_secs(4)),
-    max_retry_delay: Duration::from_secs(1),
+    has_quick_attempts: true,
     stall_timeout: Duration::from_mins(2),
     max_round_trip: Duration::from_secs(15),
-    constrained: Some(Constrained {
-        segment_bytes: 536,
-        handshake_limit: Duration::from_mins(10),
-        min_ack_timeout: Duration::from_secs(30),
-        idle_dial_delay: Duration::from_secs(4),
-        statement_interval: Duration::from_secs(3),
-        failover: Some(FailoverTimers {
-            keepalive_interval: Duration::from_secs(45),
-            min_ack_timeout: Duration::from_secs(30),
-        }),
-    }),
+    constrained: Some(SLOW_LINK),
+};
+
+/// For `Auto`, and for a compact link with `Normal`. The bearer can change beneath a connection and its segment size
+/// cannot, so the segments are always small.
+const ADAPTIVE: Tuning = Tuning {
+    connect_timeout: NORMAL.connect_timeout,
+    max_round_trip: Duration::from_secs(30),
+    constrained: Some(Constrained { fast_timers: Some(FAST_TIMERS), ..SLOW_LINK }),
+    ..SLOW
 };
 
 const HF: Tuning = Tuning {
     connect_timeout: Duration::from_mins(2),
-    redial_interval: None,
-    max_retry_delay: Duration::MAX,
+    has_quick_attempts: false,
     stall_timeout: Duration::from_mins(6),
     max_round_trip: Duration::from_mins(2),
     constrained: Some(Constrained {
         segment_bytes: 256,
         handshake_limit: Duration::from_hours(1),
-        min_ack_timeout: Duration::from_mins(2),
-        idle_dial_delay: Duration::from_mins(3),
-        statement_interval: Duration::from_mins(1),
-        failover: None,
+        timers: LinkTimers {
+            liveness: Liveness::from_secs(100, 120),
+            failover: None,
+            statement_interval: Duration::from_mins(1),
+        },
+        fast_timers: None,
     }),
 };
 
+/// How long a site without output waits before it dials. A peer that has output dials at once, and its handshake must
+/// have arrived by then, so that the two do not compete for the link.
+pub(super) fn idle_dial_delay(profile: LinkProfile) -> Duration {
+    match profile {
+        LinkProfile::Normal => Duration::ZERO,
+        LinkProfile::Slow => Duration::from_secs(4),
+        LinkProfile::Hf => Duration::from_mins(3),
+    }
+}
+
 impl Tuning {
-    pub const fn of(profile: LinkProfile) -> &'static Self {
-        match profile {
+    pub fn of(peer: &PeerConfig) -> &'static Self {
+        match peer.profile() {
+            _ if peer.auto.is_some() => &ADAPTIVE,
+            LinkProfile::Normal if warren_node::relay::is_enabled(peer) => &ADAPTIVE,
             LinkProfile::Normal => &NORMAL,
             LinkProfile::Slow => &SLOW,
             LinkProfile::Hf => &HF,
         }
     }
 
-    /// The settings of a compact link.
-    pub fn compact(&self) -> &Constrained {
-        self.constrained.as_ref().unwrap_or(&UNCONSTRAINED)
+    /// Whether the timers follow the measured bearer.
+    pub fn is_adaptive(&self) -> bool {
+        self.constrained.as_ref().is_some_and(|link| link.fast_timers.is_some())
     }
 
     /// Limits the segment size of a socket that is not connected yet. Its SYN announces the limit, which therefore
@@ -143,5 +173,19 @@ impl Tuning {
         socket.set_tcp_keepalive(&keepalive)?;
         let is_constrained = self.constrained.is_some();
         socket.set_tcp_notsent_lowat(if is_constrained { MAX_CONSTRAINED_UNSENT_BYTES } else { MAX_UNSENT_BYTES })
+    }
+
+    /// Configures the socket of an established compact link.
+    pub fn configure_compact(&self, socket: &impl AsFd) -> io::Result<()> {
+        let socket = SockRef::from(socket);
+        // The kernel would end a connection whose acknowledgements wait behind data that is still arriving.
+        socket.set_tcp_user_timeout(None)?;
+        socket.set_keepalive(false)?;
+        // BBR keeps sending for a round trip after the acknowledgements stop, which fills the queue of a slower bearer.
+        // Every process may select Reno.
+        if self.is_adaptive() && socket.tcp_congestion()?.starts_with(b"bbr") {
+            socket.set_tcp_congestion(b"cubic").or_else(|_| socket.set_tcp_congestion(b"reno"))?;
+        }
+        Ok(())
     }
 }

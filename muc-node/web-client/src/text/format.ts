@@ -48,6 +48,13 @@ export function formatSize(bytes: number) {
   return `${formats.size.format(value < 100 ? value : Math.round(value))}\u00A0${SIZE_UNITS[power]}`;
 }
 
+/** Has two significant digits and a decimal prefix, as carriers state rates and volumes. */
+export function formatRounded(value: number, unit: string) {
+  const near = Number(value.toPrecision(2));
+  const power = Math.min(3, Math.floor(Math.log10(Math.max(1, near)) / 3));
+  return `${formats.size.format(near / 1000 ** power)}\u00A0${["", "k", "M", "G"][power] ?? ""}${unit}`;
+}
+
 /** The text of a message, for places that do not display its files. */
 export const summaryOf = ({ text, files = [] }: { text: string; files?: { name: string }[] }) =>
   [text, ...files.map(({ name }) => `📎 ${name}`)].filter(Boolean).join("\n");

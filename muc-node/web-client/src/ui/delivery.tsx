@@ -1,4 +1,5 @@
 // The mark on a message that some site lacks, and the list of sites that it opens.
+import { Fragment } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Directory } from "../state/directory";
 import type { Room } from "../state/room";
@@ -6,10 +7,12 @@ import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { compareNames, formatWait, matches, summaryOf } from "../text/format";
 import { hasFailed, isWaiting, SITE_STATES, type SiteStatus, type Status } from "../xmpp/delivery";
+import type { SiteLink } from "../xmpp/site-links";
 import { Filter, Shortened } from "./controls";
 import { Dialog } from "./dialogs/dialog";
 import { useShell } from "./hooks";
 import { Icon } from "./icon";
+import { LinkRemark, useSiteLinks } from "./site-links";
 
 const FOLLOW_INTERVAL_MS = 1000;
 const MAX_SITES_PER_STATE = 5;
@@ -63,7 +66,13 @@ export function DeliveryMark({ room, message, tabIndex }: Props & { tabIndex: nu
   );
 }
 
-function Group({ state, sites }: { state: string; sites: (SiteStatus & { name: string })[] }) {
+interface GroupProps {
+  state: string;
+  sites: (SiteStatus & { name: string })[];
+  links: SiteLink[];
+}
+
+function Group({ state, sites, links }: GroupProps) {
   if (sites.length === 0) return null;
   return (
     <section class="delivery-group" data-state={state}>
@@ -73,12 +82,15 @@ function Group({ state, sites }: { state: string; sites: (SiteStatus & { name: s
       <small>{t.deliveryHints.get(state)}</small>
       <Shortened items={sites} limit={MAX_SITES_PER_STATE}>
         {({ domain, name, waitSeconds }) => (
-          <p key={domain}>
-            <bdi class="site" title={domain}>
-              {name}
-            </bdi>
-            {waitSeconds > 0 && <small>{formatWait(waitSeconds)}</small>}
-          </p>
+          <Fragment key={domain}>
+            <p>
+              <bdi class="site" title={domain}>
+                {name}
+              </bdi>
+              {waitSeconds > 0 && <small>{formatWait(waitSeconds)}</small>}
+            </p>
+            {state !== "stored" && <LinkRemark link={links.find((link) => link.domain === domain)} />}
+          </Fragment>
         )}
       </Shortened>
     </section>
@@ -94,6 +106,7 @@ export function DeliveryDialog({ room, message }: Props) {
   const others = status?.sites.map(named).sort((a, b) => compareNames(a.name, b.name)) ?? [];
   const sites = [{ ...own, name: `${own.name} · ${t.thisSite}` }, ...others];
   const shown = sites.filter(({ name }) => matches(name, filter));
+  const links = useSiteLinks(others.filter(({ state }) => state !== "stored").map(({ domain }) => domain));
   const stored = sites.filter(({ state }) => state === "stored").length;
   return (
     <Dialog title={t.deliveryStatus}>
@@ -107,7 +120,7 @@ export function DeliveryDialog({ room, message }: Props) {
       </div>
       <div class="stack" data-empty={t.noMatches}>
         {SITE_STATES.map((state) => (
-          <Group key={state} state={state} sites={shown.filter((site) => site.state === state)} />
+          <Group key={state} state={state} sites={shown.filter((site) => site.state === state)} links={links} />
         ))}
       </div>
     </Dialog>

@@ -15,6 +15,7 @@ import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { Report } from "./report";
 import { RoomLabel } from "./room-label";
+import { MainLinks } from "./site-links";
 import { UrgentLabel } from "./urgent";
 
 function RoomLink({ room, current }: { room: Room; current: boolean }) {
@@ -154,6 +155,7 @@ export function Sidebar({ route }: { route: Route }) {
           {t.administration}
         </a>
       )}
+      <MainLinks />
       <Report place="account" />
       <div id="account">
         <a class="row" href="/account">

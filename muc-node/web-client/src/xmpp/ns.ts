@@ -28,6 +28,7 @@ export const MUC_USER = `${MUC}#user`;
 export const NOTICE = "urn:warren:fmuc:0";
 export const OCCUPANT_ID = "urn:xmpp:occupant-id:0";
 export const OOB = "jabber:x:oob";
+export const LINKS = "urn:warren:links:0";
 export const PEOPLE = "urn:warren:people:0";
 export const PING = "urn:xmpp:ping";
 export const PREFERENCES = "urn:warren:web-client:0";

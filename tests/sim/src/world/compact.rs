@@ -10,8 +10,9 @@ mod relay;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use warren_node::Input;
+use warren_model::Bearer;
 use warren_node::relay::{End, Rank};
+use warren_node::{Input, LinkReport};
 use warren_xmpp::Stanza;
 
 use super::queue::{ChannelId, Event, Pid};
@@ -34,6 +35,10 @@ const HANDSHAKE_BYTES: u64 = 600;
 /// A connection is cut after at most this many bytes, while [`CompactPlan::cuts_end`] has not passed.
 const MAX_BYTES_BEFORE_CUT: u64 = 6000;
 
+const FAST_BITS_PER_SECOND: u64 = 10_000_000;
+const FAST_ROUND_TRIP: Micros = 50 * MS;
+const MEAN_BEARER_TIME: Micros = 15 * SEC;
+
 /// The state of the link.
 pub(crate) struct CompactLink {
     plan: CompactPlan,
@@ -41,11 +46,21 @@ pub(crate) struct CompactLink {
     /// There are several until the nodes have agreed on one.
     connections: BTreeMap<Rank, Connection>,
     cuts: CutCounts,
+    is_fast: bool,
+    /// When each site has measured the current bearer. Its files wait until then.
+    measured_at: [Micros; ENDS],
 }
 
 impl CompactLink {
     pub(crate) fn new(plan: CompactPlan, seed: u64) -> Self {
-        Self { plan, rng: Rng::new(seed ^ 0x0c07_b17e), connections: BTreeMap::new(), cuts: CutCounts::default() }
+        Self {
+            plan,
+            rng: Rng::new(seed ^ 0x0c07_b17e),
+            connections: BTreeMap::new(),
+            cuts: CutCounts::default(),
+            is_fast: false,
+            measured_at: [0; ENDS],
+        }
     }
 
     pub(crate) fn cuts(&self) -> CutCounts {
@@ -53,11 +68,41 @@ impl CompactLink {
     }
 
     fn handshake_time(&self) -> Micros {
-        2 * self.plan.round_trip + HANDSHAKE_BYTES * 8 * SEC / self.plan.bits_per_second
+        2 * self.round_trip() + HANDSHAKE_BYTES * 8 * SEC / self.bits_per_second()
     }
 
     fn bits_per_step(&self) -> u64 {
-        self.plan.bits_per_second * POLL_INTERVAL / SEC
+        self.bits_per_second() * POLL_INTERVAL / SEC
+    }
+
+    fn bits_per_second(&self) -> u64 {
+        if self.is_fast { FAST_BITS_PER_SECOND } else { self.plan.bits_per_second }
+    }
+
+    fn round_trip(&self) -> Micros {
+        if self.is_fast { FAST_ROUND_TRIP } else { self.plan.round_trip }
+    }
+
+    /// Sometimes changes the bearer. Returns whether it has.
+    fn change_bearer(&mut self, now: Micros) -> bool {
+        let is_due = self.plan.is_auto && now < self.plan.cuts_end && self.rng.below(MEAN_BEARER_TIME) < POLL_INTERVAL;
+        if is_due {
+            self.is_fast = !self.is_fast;
+            self.measured_at = [(); ENDS].map(|()| now + self.rng.below(5 * SEC));
+        }
+        is_due
+    }
+
+    /// Adds what the transport of `site` has measured.
+    fn with_bearer(&self, report: LinkReport, site: usize, now: Micros) -> LinkReport {
+        if !self.plan.is_auto {
+            return report;
+        }
+        let bits_per_second = self.bits_per_second();
+        let quick_file_bytes = bits_per_second / 8 * 120;
+        let bearer = Bearer { is_slow: !self.is_fast, bits_per_second, is_lower_bound: false, quick_file_bytes };
+        let is_measured = now >= self.measured_at[site];
+        LinkReport { bearer: is_measured.then_some(bearer), pauses_files: !is_measured, ..report }
     }
 }
 
@@ -75,6 +120,10 @@ impl World {
     /// Advances the link by one time step, and schedules the next step.
     pub(super) fn poll_compact_link(&mut self) {
         self.schedule_in(POLL_INTERVAL, Event::PollCompactLink);
+        let now = self.now;
+        if self.compact.as_mut().is_some_and(|link| link.change_bearer(now)) {
+            self.trace.line(now, || "the BEARER changes".to_owned());
+        }
         for rank in self.ranks() {
             match self.connection(rank).map(|connection| connection.holders()) {
                 Some(holders) if holders.into_iter().all(|pid| self.is_online(pid)) => self.move_bytes(rank),
@@ -162,13 +211,14 @@ impl World {
             let route = *self.routes.between(site, 1 - site);
             let Some(link) = &mut self.compact else { return };
             let bits = link.bits_per_step();
+            let round_trip = link.round_trip();
             let Some(connection) = link.connections.get_mut(&rank) else { return };
             if now >= link.plan.cuts_end {
                 connection.cancel_cut();
             }
             // During a blackout, TCP holds the bytes. The fault's end resets the connection.
             if route.blackout_until <= now {
-                let delay = link.plan.round_trip / 2 + if route.slow.1 > now { route.slow.0 } else { 0 };
+                let delay = round_trip / 2 + if route.slow.1 > now { route.slow.0 } else { 0 };
                 connection.transmit(site, bits, now + delay);
             }
             let holder = connection.holders()[1 - site].at;
@@ -202,7 +252,8 @@ impl World {
         };
         let bits = link.bits_per_step();
         if self.now.is_multiple_of(REPORT_INTERVAL) {
-            let report = connection.report(site, Duration::from_micros(link.plan.round_trip));
+            let report = connection.report(site, Duration::from_micros(link.round_trip()));
+            let report = link.with_bearer(report, site, self.now);
             self.update_relay(holder, |node| node.relay.report(peer, report));
         }
         // XML shrinks to about a quarter on the link.

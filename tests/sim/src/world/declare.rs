@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use warren_model::config::{ComponentConfig, S2sConfig};
 use warren_model::{
-    Affiliation, Anonymity, Body, FederationConfig, FlavourHint, Generation, History, LinkProfile, Object, ObjectKind,
-    ObjectName, PeerConfig, PeerFiles, PeerLimits, PeerRooms, PeerTimers, RoomConfig, RoomCreation, ServiceConfig,
-    ServiceLimits, ServiceTimers, StandbyRole, Transport, Uplink, Vouch, WriteId,
+    Affiliation, Anonymity, Body, FastSettings, FederationConfig, FlavourHint, Generation, History, LinkProfile,
+    Object, ObjectKind, ObjectName, PeerConfig, PeerFiles, PeerLimits, PeerRooms, PeerTimers, RoomConfig, RoomCreation,
+    ServiceConfig, ServiceLimits, ServiceTimers, StandbyRole, Transport, Uplink, Vouch, WriteId,
 };
 use warren_store::{Incarnation, Model, Work};
 
@@ -249,6 +249,11 @@ impl World {
         match self.plan.compact.map(|compact| compact.profile) {
             _ if !is_compact_route(site, peer) => config,
             None | Some(LinkProfile::Normal) => config,
+            Some(_) if self.plan.compact.is_some_and(|compact| compact.is_auto) => {
+                let PeerConfig { timers, presence_summary, live_first, .. } = config;
+                let auto = Some(FastSettings { timers, presence_summary, live_first });
+                PeerConfig { slow: true, timers: PeerTimers::SLOW, auto, ..config }
+            }
             Some(LinkProfile::Slow) => PeerConfig { slow: true, timers: PeerTimers::SLOW, ..config },
             Some(LinkProfile::Hf) => PeerConfig { slow: true, hf: true, timers: PeerTimers::HF, ..config },
         }

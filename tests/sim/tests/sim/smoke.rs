@@ -66,6 +66,15 @@ fn seeds_pass_over_a_slow_compact_link() {
 }
 
 #[test]
+fn seeds_pass_over_a_changing_bearer() {
+    for seed in 0..12 {
+        let plan = Plan { files: seed % 2 == 0, delivery: seed % 3 == 0, ..Plan::new(seed).with_changing_bearer() };
+        let violations = run_plan(plan, None, false).violations;
+        assert!(violations.is_empty(), "seed {seed} with --link auto: {violations:?}");
+    }
+}
+
+#[test]
 fn seeds_pass_over_an_hf_compact_link() {
     assert_compact_seeds_pass(30..45, LinkProfile::Hf);
 }

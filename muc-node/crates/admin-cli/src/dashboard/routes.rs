@@ -23,7 +23,7 @@ const JAVASCRIPT: &str = "text/javascript; charset=utf-8";
 const TEXT: &str = "text/plain; charset=utf-8";
 
 /// The path, media type and contents of each file of the page.
-const ASSETS: [(&str, &str, &str); 9] = [
+const ASSETS: [(&str, &str, &str); 10] = [
     ("/", "text/html; charset=utf-8", include_str!("../../assets/index.html")),
     ("/style.css", "text/css; charset=utf-8", include_str!("../../assets/style.css")),
     ("/icon.svg", "image/svg+xml", include_str!("../../assets/icon.svg")),
@@ -31,6 +31,7 @@ const ASSETS: [(&str, &str, &str); 9] = [
     ("/dom.js", JAVASCRIPT, include_str!("../../assets/dom.js")),
     ("/format.js", JAVASCRIPT, include_str!("../../assets/format.js")),
     ("/health.js", JAVASCRIPT, include_str!("../../assets/health.js")),
+    ("/links.js", JAVASCRIPT, include_str!("../../assets/links.js")),
     ("/sites.js", JAVASCRIPT, include_str!("../../assets/sites.js")),
     ("/tables.js", JAVASCRIPT, include_str!("../../assets/tables.js")),
 ];

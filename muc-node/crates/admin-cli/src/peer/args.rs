@@ -93,8 +93,8 @@ pub struct InviteArgs {
     /// Domain of the new site's rooms. Default: "rooms." and its first user domain
     #[arg(long, value_parser = parse_domain)]
     pub(super) domain: Option<String>,
-    /// Type of the network link; slow and hf also summarise presence
-    #[arg(long, value_enum, ignore_case = true, default_value = "normal")]
+    /// Type of the network link; auto measures it, and hf is for less than 300 bit/s
+    #[arg(long, value_enum, ignore_case = true, default_value = "auto")]
     pub(super) profile: Profile,
     /// Time within which the new site must connect for the first time
     #[arg(long, value_name = "TIME", default_value = "7d", value_parser = parse_lifetime)]

@@ -33,7 +33,11 @@ pub(super) struct Code {
     /// The new site's room domain.
     pub site: String,
     pub users: Vec<String>,
+    /// Never `Auto`, because releases up to 0.3.0 refuse a code with that value.
     pub profile: Profile,
+    /// Replaces `profile` by `Auto` on a site that knows it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub auto: bool,
     pub user_rooms: bool,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub remote_owners: bool,
@@ -45,6 +49,7 @@ pub(super) struct Code {
 /// The values of `FederationPeer.spec.profile`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ValueEnum)]
 pub(super) enum Profile {
+    Auto,
     Normal,
     Slow,
     #[serde(rename = "HF")]
@@ -164,6 +169,7 @@ mod tests {
             site: "rooms.ship.lit".to_owned(),
             users: vec!["ship.lit".to_owned()],
             profile: Profile::Hf,
+            auto: false,
             user_rooms: true,
             remote_owners: true,
             standby: Vec::new(),

@@ -82,6 +82,13 @@ impl Manifests {
         self
     }
 
+    /// Sets the profile that release 0.3.0 does not know.
+    pub(super) fn with_auto_profile(&self) -> Self {
+        let mut peer = self.peer.clone();
+        peer["spec"]["profile"] = json!(Profile::Auto);
+        Self { peer, secret: self.secret.clone() }
+    }
+
     /// States on further lines what [`Self::with_people`] has allowed.
     pub(super) fn people_remark(&self) -> String {
         let remarks = [

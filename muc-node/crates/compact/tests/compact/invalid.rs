@@ -106,7 +106,7 @@ fn expansion_is_limited() {
 
 #[test]
 fn unknown_optional_frames_are_skipped() {
-    let optional = [0x90, 0x01, 5, 0x9a, 0x01, 2, 0xff, 0xff];
+    let optional = [0xf0, 0x01, 5, 0xfa, 0x01, 2, 0xff, 0xff];
     let bytes = [&optional[..], &xml("<message from='a.example' to='b.example'/>")].concat();
     assert!(matches!(first_event(&bytes), Ok(Event::Stanza(_))));
 }

@@ -1,6 +1,7 @@
 //! Tests of the compact link's encoder and decoder.
 #![allow(clippy::unwrap_used)] // test helpers may panic
 
+mod bearers;
 #[path = "../../../../../tests/fuzz/compact_check.rs"]
 mod check;
 mod connection;
@@ -12,3 +13,4 @@ mod properties;
 mod support;
 mod tables;
 mod vectors;
+mod window;

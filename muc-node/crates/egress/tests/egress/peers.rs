@@ -248,3 +248,41 @@ fn precedence_orders_the_rooms_but_not_their_stanzas_and_starves_none() {
     let expected = [&["urgent"][..], &["normal"; 6], &["quiet1"], &["normal"; 2], &["quiet2"]].concat();
     assert_eq!(world.write_to_peer(20), expected);
 }
+
+#[test]
+fn paused_files_wait_while_chat_and_the_services_own_stanzas_pass() {
+    let mut world = World::with_compact_link();
+    let report = LinkReport { compact: true, pauses_files: true, ..LinkReport::default() };
+    world.egress.report_link(PEER, report, world.now);
+    world.send_to_peer_as(1, File, "piece");
+    world.send_to_peer_as(1, Preview, "preview");
+    world.egress.queue_behind_chat(PEER, format!("<message to='{PEER}' id='report'/>").into(), world.now);
+    world.send_to_peer(1, "chat");
+    assert_eq!(world.write_to_peer(9), ["chat", "report"]);
+    world.egress.report_link(PEER, LinkReport { pauses_files: false, ..report }, world.now);
+    assert_eq!(world.write_to_peer(9), ["preview", "piece"]);
+}
+
+#[test]
+fn queued_file_pieces_are_dropped_when_the_link_becomes_slow() {
+    let mut world = World::with_compact_link();
+    let peer = |slow| PeerConfig { domain: PEER.into(), slow, ..PeerConfig::default() };
+    world.egress.set_peers([&peer(false)], world.now);
+    world.send_to_peer_as(1, File, "piece");
+    world.send_to_peer(1, "chat");
+    world.egress.set_peers([&peer(true)], world.now);
+    assert_eq!(world.write_to_peer(9), ["chat"]);
+}
+
+#[test]
+fn compact_link_with_the_profile_normal_does_not_time_out_while_bytes_move() {
+    let mut world = World::with_compact_link();
+    world.egress.set_peers([&PeerConfig { domain: PEER.into(), ..PeerConfig::default() }], world.now);
+    world.send_to_peer(1, "chat");
+    assert_eq!(world.write_to_peer(9), ["chat"]);
+    for _ in 0..60 {
+        world.wait(10_000);
+        world.egress.report_link(PEER, LinkReport { compact: true, moved: true, ..LinkReport::default() }, world.now);
+        assert!(world.write_to_peer(9).is_empty() && world.events().is_empty());
+    }
+}

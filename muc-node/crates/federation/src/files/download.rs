@@ -19,7 +19,7 @@ const MAX_RETRY_DELAY: Duration = Duration::from_hours(1);
 /// The limits on the files from one peer.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
-    /// A larger original is fetched only for a user.
+    /// An original of which more is missing is fetched only for a user.
     pub automatic_bytes: u64,
     /// A larger original is never fetched.
     pub max_bytes: u64,
@@ -32,13 +32,19 @@ impl Limits {
         let files = site.files.as_ref()?;
         let peer = site.peers.get(peer.domain().as_str())?;
         let mut quota = files.peer_quota(peer);
-        let mut automatic_bytes = files.auto_fetch_bytes(peer);
+        let mut automatic_bytes = files.auto_fetch_bytes(peer, site.quick_file_bytes.get(&peer.domain).copied());
         if peer.is_standby() || peer.is_primary() {
             // Each of the two holds all files of the other, unless an administrator has set a limit.
             quota.owner_bytes = peer.files.quota_bytes.unwrap_or(quota.site_bytes);
             automatic_bytes = peer.files.auto_fetch_bytes.unwrap_or(files.max_file_bytes);
         }
         Some(Self { automatic_bytes, max_bytes: files.max_file_bytes, quota })
+    }
+
+    /// Whether the rest of a file's original is fetched without a user's request.
+    pub fn admits_automatically(&self, file: &FileRow) -> bool {
+        let size = file.manifest.as_ref().map_or(0, |manifest| manifest.original.size);
+        size.saturating_sub(file.received(Variant::Original)) <= self.automatic_bytes
     }
 }
 
@@ -60,6 +66,8 @@ pub struct Download {
     pub search: Search,
     /// The file was lost, and a recovery may have found it.
     pub is_retry: bool,
+    /// The file was too large for an earlier bearer, so other sites may have stopped asking for it.
+    pub was_too_large: bool,
     pub demand: Demand,
     /// The read that shows whether the last reservation has succeeded.
     pub reservation: Option<ReadId>,
@@ -82,6 +90,7 @@ impl Download {
             source,
             search: Search::default(),
             is_retry: false,
+            was_too_large: false,
             reservation: None,
             retry_at: None,
             is_polling: false,
@@ -112,7 +121,9 @@ impl Download {
             Some((Variant::Original, size)) if size > limits.max_bytes => {
                 Step::Fail(TransferFailure::TooLarge { bytes: size, max_bytes: limits.max_bytes })
             }
-            Some((Variant::Original, size)) if size > limits.automatic_bytes && self.demand == Demand::Automatic => {
+            Some((Variant::Original, _))
+                if !limits.admits_automatically(&self.row) && self.demand == Demand::Automatic =>
+            {
                 Step::End(FileState::OnRequest)
             }
             Some((variant, _)) if self.row.stored(variant).is_none() => Step::Reserve(variant),

@@ -43,10 +43,12 @@ impl FilesConfig {
         Quota { owner_bytes, site_bytes: self.site_quota_bytes }
     }
 
-    /// The size up to which a file is fetched from `peer` without a request from a user.
-    pub fn auto_fetch_bytes(&self, peer: &PeerConfig) -> u64 {
-        // Each default occupies a typical link of its profile for about 20 minutes.
+    /// The size up to which a file is fetched from `peer` without a request from a user. `quick_file_bytes` is
+    /// that of the peer's [`Bearer`](crate::Bearer), once it has been measured.
+    pub fn auto_fetch_bytes(&self, peer: &PeerConfig, quick_file_bytes: Option<u64>) -> u64 {
+        // Each fixed default occupies a typical link of its profile for about 20 minutes.
         let default = match peer.profile() {
+            _ if peer.auto.is_some() => quick_file_bytes.unwrap_or(self.max_file_bytes),
             LinkProfile::Normal => self.max_file_bytes,
             LinkProfile::Slow => 1 << 20,
             LinkProfile::Hf => 32 << 10,

@@ -7,8 +7,8 @@ use jid::BareJid;
 use warren_control::{Change, RoomDeletion};
 use warren_model::people::People;
 use warren_model::{
-    Address, Blocklists, Body, BodySummary, Groups, NamedStandby, Now, Object, ObjectSummary, RoomConfig, ServiceBans,
-    Shard, UnixMs, WriteId,
+    Address, Bearer, Blocklists, Body, BodySummary, Groups, NamedStandby, Now, Object, ObjectSummary, RoomConfig,
+    ServiceBans, Shard, UnixMs, WriteId,
 };
 use warren_room::NewRoom;
 
@@ -182,6 +182,13 @@ pub(crate) fn set_standbys(node: &mut Node, standbys: Vec<NamedStandby>, now: No
     if node.config.standbys != standbys {
         tracing::info!(?standbys, "the hub's standby has changed");
         node.config.standbys = standbys;
+        update_site(node, now);
+    }
+}
+
+/// Records the measured bearer of the link to the peer `remote`.
+pub(crate) fn set_bearer(node: &mut Node, remote: &str, bearer: Bearer, now: Now) {
+    if node.config.bearers.record(&node.config.site, remote, bearer) {
         update_site(node, now);
     }
 }

@@ -9,6 +9,7 @@
 //! A call passes through `calls` (routing to the leader), `review` (comparison with the stored room) or `remove`
 //! (destroying the room or detaching it from its object), `writes` (validation and persistence) and `effect`.
 
+mod bearers;
 mod calls;
 mod effect;
 mod peers;
@@ -37,7 +38,7 @@ pub(crate) use calls::CallHandler;
 pub use calls::Outcome;
 pub(crate) use effect::{
     apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read,
-    handle_write_failure, set_bans, set_blocklists, set_expiry_pause, set_groups, set_people, set_standbys,
+    handle_write_failure, set_bans, set_bearer, set_blocklists, set_expiry_pause, set_groups, set_people, set_standbys,
     update_older_nodes, update_recovery,
 };
 pub(crate) use report::local_reports;
@@ -49,6 +50,7 @@ use crate::cluster::ClusterState;
 use crate::host::RoomHost;
 use crate::io::READ_DECLARATION;
 use crate::recovery::RecoveryState;
+use bearers::Bearers;
 use calls::Calls;
 use refresh::Refresh;
 use remove::Withdrawals;
@@ -66,6 +68,7 @@ pub(crate) struct ConfigState {
     defaults: Defaults,
     /// The standbys that the site's hubs have named.
     standbys: Vec<NamedStandby>,
+    bearers: Bearers,
     site: Arc<Site>,
     calls: Calls,
     writes: PendingWrites,
@@ -93,6 +96,7 @@ impl ConfigState {
             registry,
             defaults,
             standbys,
+            bearers: Bearers::default(),
             calls: Calls::default(),
             writes: PendingWrites::default(),
             withdrawals: Withdrawals::default(),
@@ -242,13 +246,14 @@ impl ConfigState {
 
     /// Rebuilds the site configuration from the current configuration objects. Returns the previous site configuration.
     fn rebuild_site(&mut self) -> Arc<Site> {
-        let site = build_site(
+        let mut site = build_site(
             &self.registry,
             &self.standbys,
             &self.site.domain,
             self.site.bans.clone(),
             self.site.file_key.clone(),
         );
+        self.bearers.apply(&mut site);
         let site = Arc::new(Site {
             groups: site.groups.clone().or_else(|| self.site.groups.clone()),
             blocklists: self.site.blocklists.clone(),
@@ -274,6 +279,7 @@ fn build_site(
         domain: domain.into(),
         home_domains: service.map(|service| service.home_domains.clone()).unwrap_or_default(),
         peers: peers::effective(service, registry.peers(), standbys),
+        quick_file_bytes: BTreeMap::new(),
         timers: service.map(|service| service.timers).unwrap_or_default(),
         limits: service.map(|service| service.limits).unwrap_or_default(),
         // Until a MucService is applied, room creation is disabled.

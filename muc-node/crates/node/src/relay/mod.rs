@@ -33,7 +33,7 @@ const MAX_DRAIN_ROUND_TRIP: Duration = Duration::from_secs(1);
 
 /// Whether the node offers and accepts the compact link for this peer.
 pub fn is_enabled(peer: &PeerConfig) -> bool {
-    (peer.slow || peer.streams.compact || peer.streams.pairing.is_some())
+    (peer.slow || peer.auto.is_some() || peer.streams.compact || peer.streams.pairing.is_some())
         && matches!(peer.flavour, FlavourHint::Auto | FlavourHint::Warren)
 }
 
@@ -152,6 +152,11 @@ impl Relay {
     /// Whether this node has the connection to the domain.
     pub fn holds(&self, domain: &str) -> bool {
         self.peers.get(domain).is_some_and(Peer::is_holder)
+    }
+
+    /// The latest report on the compact link that carries the output for the domain.
+    pub fn last_report(&self, domain: &str) -> Option<LinkReport> {
+        self.peers.get(domain).filter(|peer| peer.rank().is_some()).map(Peer::last_report)
     }
 
     /// Whether this node may connect to the domain now. Always true for a domain that may not use the compact link.

@@ -112,6 +112,10 @@ impl Peer {
         matches!(self.route, Route::Local(_))
     }
 
+    pub fn last_report(&self) -> LinkReport {
+        self.last_report
+    }
+
     pub fn round_trip(&self) -> Duration {
         self.last_report.round_trip
     }

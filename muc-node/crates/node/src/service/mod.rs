@@ -6,6 +6,7 @@
 
 mod activity;
 mod commands;
+mod links;
 mod locate;
 mod peer_rooms;
 pub(crate) mod quiet_peerings;
@@ -208,6 +209,10 @@ pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
         return node.cluster.broadcast(&Frame::Service(Box::new(stanza)), &mut node.requests);
     }
     let site = node.config.site();
+    if links::accepts(&stanza) {
+        let reply = links::respond(&stanza, site, &node.egress);
+        return send_reply(&mut node.egress, reply);
+    }
     if node.service.peer_rooms.handle_response(&stanza, site, now) || node.service.hubs.handle_response(&stanza, site) {
         return node.cluster.broadcast(&Frame::Service(Box::new(stanza)), &mut node.requests);
     }

@@ -85,8 +85,13 @@ pub(super) fn respond(stanza: &Stanza, site: &Site) -> Response {
         None
     } else if get("query", ns::DISCO_INFO) {
         let allows_creation = site.room_creation != RoomCreation::Nobody;
-        let optional =
-            [(is_admin, &ns::COMMANDS), (allows_creation, &ns::MUC_UNIQUE), (!site.peers.is_empty(), &ns::FMUC)];
+        let has_peers = !site.peers.is_empty();
+        let optional = [
+            (is_admin, &ns::COMMANDS),
+            (allows_creation, &ns::MUC_UNIQUE),
+            (has_peers, &ns::FMUC),
+            (has_peers, &ns::WARREN_LINKS),
+        ];
         let features = FEATURES.iter().chain(optional.iter().filter(|(has, _)| *has).map(|(_, var)| *var));
         Some(conference_info("Chatrooms", features.copied(), contact_form(&site.staff.contacts)))
     } else if get("vCard", ns::VCARD) {

@@ -172,7 +172,7 @@ impl PeerFeature<'_, Transfers> {
         self.state.invalidate();
     }
 
-    /// Retries the files that a new quota may admit, and paces a link with a new profile afresh.
+    /// Retries the files that a new quota or bearer may admit, and paces a link with a new profile afresh.
     pub(super) fn reconfigure_transfers(&mut self, old: &Site) {
         let site = self.room.info.site();
         let transfers = &mut *self.state;
@@ -185,6 +185,7 @@ impl PeerFeature<'_, Transfers> {
         let profile = |site: &Site, peer: &BareJid| site.peers.get(peer.domain().as_str()).map(PeerConfig::profile);
         transfers.windows.retain(|(peer, _), _| profile(old, peer) == profile(site, peer));
         transfers.invalidate();
+        self.rescan_after_rise(old);
     }
 
     /// Sends the requests that are due. Called after each input.

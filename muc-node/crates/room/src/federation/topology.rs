@@ -81,13 +81,13 @@ impl<'a> Topology<'a> {
 
     /// Whether to request the whole archive when joining `peer`. A room requests it only if it has never completed a
     /// join of any upstream room. After a failover to another upstream room, it therefore fetches only new entries. A
-    /// room never requests the archive over a low-bandwidth connection, where the transfer would block all other
+    /// room never requests the archive with the profile `Slow` or `HF`, where the transfer would block all other
     /// traffic to the peer for hours.
     pub(super) fn requests_full_archive(self, peer: &BareJid) -> bool {
         let mut uplinks = self.state.uplinks();
         self.policy().always_joins(peer)
             && self.policy().shares_archive(peer)
-            && !self.info.has_slow_link(peer)
+            && !self.info.has_slow_profile(peer)
             && self.state.is_peer(peer)
             && uplinks.all(Peering::is_unsynced_uplink)
     }

@@ -6,8 +6,8 @@ use jid::BareJid;
 use warren_federation::{Policy, Shares};
 use warren_model::conversation::is_conversation;
 use warren_model::{
-    Affiliation, Anonymity, Epoch, Generation, LogRow, Now, OutagePolicy, RemoteMembers, RemotePolicy, Role,
-    RoomClients, RoomConfig, RoomId, RoomInstance, RoomRow, Row, Seq, UnixMs, UserCreated,
+    Affiliation, Anonymity, Epoch, Generation, LogRow, Now, OutagePolicy, PeerConfig, RemoteMembers, RemotePolicy,
+    Role, RoomClients, RoomConfig, RoomId, RoomInstance, RoomRow, Row, Seq, UnixMs, UserCreated,
 };
 
 use super::{Occupant, Outbox, RoomLog};
@@ -307,10 +307,15 @@ impl RoomInfo {
         self.config.uplink()?.replica
     }
 
-    /// Whether the site of the room `peer` is configured with the `Slow` profile. To save bandwidth, the two sites then
-    /// exchange only joins, departures and messages.
+    /// Whether the link to the site of the room `peer` is slow, by its profile or by measurement. To save bandwidth, the
+    /// two sites then exchange only joins, departures and messages.
     pub(crate) fn has_slow_link(&self, peer: &BareJid) -> bool {
         self.site.peers.get(peer.domain().as_str()).is_some_and(|config| config.slow)
+    }
+
+    /// Like [`Self::has_slow_link`], for a decision that cannot be revised when the bearer changes.
+    pub(crate) fn has_slow_profile(&self, peer: &BareJid) -> bool {
+        self.site.peers.get(peer.domain().as_str()).is_some_and(PeerConfig::is_always_slow)
     }
 
     /// The policy for actions by moderators of the federated room `peer`. This room's setting overrides the one in the

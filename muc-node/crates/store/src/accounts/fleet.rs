@@ -45,3 +45,26 @@ impl Transaction<'_> {
         self.execute("DELETE FROM peer_status WHERE domain = ?1", [domain.into()])
     }
 }
+
+/// The schema step for [`Transaction::add_link_usage`].
+pub(crate) const LINK_USAGE: &str = "CREATE TABLE IF NOT EXISTS link_usage \
+    (domain text NOT NULL, day int8 NOT NULL, bytes int8 NOT NULL, PRIMARY KEY (domain, day))";
+
+impl Transaction<'_> {
+    /// Adds to the traffic with a peer on the day with this number, and returns that day's total over all nodes.
+    pub fn add_link_usage(&mut self, domain: &str, day: u64, bytes: u64) -> Result<u64, StoreError> {
+        self.execute(
+            "INSERT INTO link_usage (domain, day, bytes) VALUES (?1, ?2, ?3) \
+             ON CONFLICT (domain, day) DO UPDATE SET bytes = link_usage.bytes + excluded.bytes",
+            [domain.into(), day.value(), bytes.value()],
+        )?;
+        let statement =
+            Statement::new("SELECT bytes FROM link_usage WHERE domain = ?1 AND day = ?2", [domain.into(), day.value()]);
+        Ok(self.query(statement, |c: &mut Columns| c.get())?.pop().unwrap_or(bytes))
+    }
+
+    /// Deletes the traffic of the days before this one.
+    pub fn delete_link_usage(&mut self, before_day: u64) -> Result<(), StoreError> {
+        self.execute("DELETE FROM link_usage WHERE day < ?1", [before_day.value()])
+    }
+}

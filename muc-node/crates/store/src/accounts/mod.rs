@@ -13,7 +13,7 @@ mod bookmarks;
 mod bulk;
 pub(crate) mod clock;
 mod deletions;
-mod fleet;
+pub(crate) mod fleet;
 mod keys;
 mod networks;
 mod people;

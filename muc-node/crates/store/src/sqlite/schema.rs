@@ -66,6 +66,7 @@ const STEPS: &[Step] = &[
     Step::new("add recoveries", crate::sql::site_recovery::TABLE).with_shims(&[crate::sql::site_recovery::SHIM]),
     Step::new("add the people of a fleet", PEOPLE),
     Step::new("add push subscriptions", super::accounts::SUBSCRIPTIONS),
+    Step::new("count the daily traffic of links", crate::accounts::fleet::LINK_USAGE),
 ];
 
 /// Returns the schema version after all `STEPS`.

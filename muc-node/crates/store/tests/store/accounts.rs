@@ -79,6 +79,7 @@ fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
     networks_are_bounded_and_end_with_their_account(connect);
     inbox_pages_cover_all_accounts(connect);
     endpoint_belongs_to_one_session_and_ends_with_it(connect);
+    link_usage_adds_up_per_peer_and_day(connect);
     let lane = backend.take_over(Incarnation(1), NOW).unwrap().lane;
     let mut commit = |work: Work| {
         backend.commit(lane, &[work]).unwrap();
@@ -87,6 +88,14 @@ fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
     references_follow_their_room(&mut commit, connect);
     bulk_queries_return_each_row_once(connect);
     tombstone_from_a_wrong_clock_prunes_only_by_the_trusted_time(backend, lane, connect);
+}
+
+fn link_usage_adds_up_per_peer_and_day(connect: Connect<'_>) {
+    let add = |domain, day, bytes| write(&mut connect(), |tx| tx.add_link_usage(domain, day, bytes));
+    assert_eq!([add("a.lit", 7, 5 << 30), add("b.lit", 7, 1), add("a.lit", 8, 2)], [5 << 30, 1, 2]);
+    assert_eq!(add("a.lit", 7, 3), (5 << 30) + 3);
+    write(&mut connect(), |tx| tx.delete_link_usage(8));
+    assert_eq!([add("a.lit", 7, 0), add("a.lit", 8, 0)], [0, 2]);
 }
 
 fn endpoint_belongs_to_one_session_and_ends_with_it(connect: Connect<'_>) {

@@ -35,6 +35,10 @@ fn badge(peer: &PeerSummary) -> (&'static str, &'static str) {
     }
 }
 
+fn link(peer: &PeerSummary) -> Option<String> {
+    peer.link?.describe()
+}
+
 /// Turns a reason such as `StoreUnavailable` into "Store unavailable".
 fn words(reason: &str) -> String {
     let mut text = String::new();

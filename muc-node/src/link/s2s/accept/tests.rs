@@ -1,7 +1,7 @@
 //! Tests of timeouts, back-pressure and acknowledgements on incoming S2S streams.
 
 use tokio::io::DuplexStream;
-use warren_model::{LinkProfile, PeerConfig, PeerStreams};
+use warren_model::{PeerConfig, PeerStreams};
 use warren_room::Site;
 use warren_testkit::peers::{BlackHole, Ca, Dns};
 
@@ -9,6 +9,7 @@ use super::*;
 use crate::link::s2s::certificates::{Certificates, Offer};
 use crate::link::s2s::fixture;
 use crate::link::s2s::peers::Peers;
+use crate::link::s2s::tuning::NORMAL;
 
 const HEADER: &str = "<stream:stream xmlns='jabber:server' xmlns:db='jabber:server:dialback' \
     xmlns:stream='http://etherx.jabber.org/streams' from='a.lit' to='rooms.lit' version='1.0'>";
@@ -47,8 +48,7 @@ impl Fixture {
             shared,
             io,
             meter,
-            tuning: Tuning::of(LinkProfile::Normal),
-            socket: None,
+            tuning: &NORMAL,
             stream,
             shutdown,
             verifications: JoinSet::new(),
@@ -195,8 +195,7 @@ async fn connection_that_is_cut_during_tls_is_not_a_refused_certificate() {
         };
         let node = async {
             let (socket, _) = listener.accept().await.unwrap();
-            let mut connection =
-                Connection::open(shared.clone(), socket, Tuning::of(LinkProfile::Normal)).await.unwrap();
+            let mut connection = Connection::open(shared.clone(), socket, &NORMAL).await.unwrap();
             assert!(!connection.serve(true).await);
         };
         tokio::join!(peer, Box::pin(node));

@@ -4,12 +4,11 @@
 //! independent of frame boundaries, so that an acknowledgement never waits for the end of a large stanza.
 
 use prost::encoding::encode_varint;
+pub(super) use warren_compact::flow::MAX_CHUNK_BYTES as MAX_DATA_BYTES;
 
-/// The most data in one chunk. With its header, it fills one TLS record.
-pub(super) const MAX_DATA_BYTES: usize = (16 << 10) - MAX_HEADER_BYTES as usize;
 const MAX_HEADER_BYTES: u32 = 3;
 
-/// The flags of a chunk. A chunk without flags and data is a heartbeat.
+/// The flags of a chunk. A chunk without flags and data is a heartbeat, or one byte of a probe's padding.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Flags {
     /// The receiver must acknowledge this chunk once it has arrived completely.
@@ -33,6 +32,7 @@ pub(super) struct TooLong;
 pub(super) struct Signals {
     pub requests: usize,
     pub acks: usize,
+    pub has_heartbeat: bool,
 }
 
 /// An incremental decoder. It buffers no data.
@@ -80,6 +80,7 @@ impl Reader {
         let is_complete = byte & 0x80 == 0;
         if is_complete {
             self.missing = self.header >> 2;
+            self.signals.has_heartbeat |= self.header == 0;
             self.signals.acks += (self.header >> 1) & 1;
         }
         Ok(is_complete)
@@ -123,9 +124,9 @@ mod tests {
     fn a_request_counts_only_when_its_chunk_is_complete() {
         let mut reader = Reader::default();
         reader.feed(&[0x0b, b'a'], |_| {}).unwrap();
-        assert_eq!(reader.take_signals(), Signals { requests: 0, acks: 1 });
+        assert_eq!(reader.take_signals(), Signals { acks: 1, ..Signals::default() });
         reader.feed(b"b", |_| {}).unwrap();
-        assert_eq!(reader.take_signals(), Signals { requests: 1, acks: 0 });
+        assert_eq!(reader.take_signals(), Signals { requests: 1, ..Signals::default() });
     }
 
     proptest! {
@@ -134,6 +135,7 @@ mod tests {
             let (mut wire, mut sent, mut signals) = (Vec::new(), Vec::new(), Signals::default());
             for (request, ack, data) in chunks {
                 encode(Flags { request, ack }, &data, &mut wire);
+                signals.has_heartbeat |= !request && !ack && data.is_empty();
                 sent.extend(data);
                 signals.requests += usize::from(request);
                 signals.acks += usize::from(ack);

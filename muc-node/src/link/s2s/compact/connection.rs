@@ -6,38 +6,44 @@ use std::time::Duration;
 
 use bytes::{Buf, BytesMut};
 use futures::future::OptionFuture;
+use socket2::SockRef;
 use tokio::io::{AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
+use warren_compact::flow::Window;
 use warren_compact::{Codec, Control, Event as Decoded};
 use warren_node::relay::{Buffer, Priority};
 use warren_tls::BoxedIo;
 use warren_xmpp::elements;
 
+use super::adaptation::Adaptation;
 use super::chunk::{self, Flags};
 use super::handshake::{Channel, Established};
-use super::window::Window;
 use super::{End, Event, Rank};
+use crate::link::s2s::meter::Meter;
 use crate::link::s2s::pairing::statements::Exchange;
-use crate::link::s2s::traffic::{CompactProgress, Meter, Traffic};
-use crate::link::s2s::tuning::{Constrained, FailoverTimers, Tuning};
+use crate::link::s2s::traffic::CompactProgress;
+use crate::link::s2s::tuning::Tuning;
 use crate::link::s2s::{Inbound, MAX_BATCH_STANZAS, Shared, StreamEvent};
 
-/// The dialler requests an acknowledgement after this long without input. The request and its acknowledgement take
-/// 23 bytes each.
-const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(100);
-/// The acceptor waits longer, so that it needs no request of its own while the dialler's arrive.
-const ACCEPTOR_KEEPALIVE_INTERVAL: Duration = Duration::from_secs(170);
-/// While back-pressure stops this side from reading, heartbeats show the peer that the link works.
-const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
+/// The acceptor's keepalive interval, relative to the dialler's. It then needs no request of its own while those arrive.
+const ACCEPTOR_KEEPALIVE_PERCENT: u32 = 170;
+/// While back-pressure stops this side from reading, heartbeats show the peer that the link works. Their interval is two
+/// round trips within these limits, so that the peer does not take the delay for a slower bearer.
+const MIN_HEARTBEAT_INTERVAL: Duration = Duration::from_millis(1500);
+const MAX_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
+/// A probe takes this much waiting data along.
+const MAX_PROBE_DATA_BYTES: usize = 32;
 /// The acknowledgement timeout grows by this many round trips.
 const ACK_TIMEOUT_ROUND_TRIPS: u32 = 4;
 /// How long an acknowledgement or a partly filled chunk waits for more data to share its record. It is below the
 /// kernel's minimum delay for its own acknowledgement, so that one can share the packet too.
 const LINGER: Duration = Duration::from_millis(20);
+/// This much data is acknowledged at once. The sender would answer a batch of acknowledgements with a burst.
+const PROMPT_ACK_BYTES: usize = 3 << 10;
 /// The further wait of a partly filled chunk behind a slow segment. It gives a busy event loop time to fill the chunk.
 const SLOW_LINGER: Duration = Duration::from_secs(1);
-/// The same for file data behind any other data on a constrained link.
+/// The same for file data behind any other data on a slow link.
 const FILE_LINGER: Duration = Duration::from_millis(100);
 /// A low estimate of how much larger XML is than its frames. It converts free space to an amount of output.
 const XML_EXPANSION: usize = 4;
@@ -49,30 +55,41 @@ const ORDERLY_CLOSE: Control = Control::Close { condition: String::new(), text: 
 
 /// Offers the connection to the event loop, and serves it until it ends.
 pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Established>) {
-    let Established { channel: Channel { io, chunks, codec }, domain, rank, dialled, meter, session } = *established;
+    let Established { channel: Channel { io, chunks, codec }, domain, rank, dialled, meter, session, .. } =
+        *established;
     let tuning = shared.peers.tuning(&domain);
-    let link = tuning.compact();
-    let Some(traffic) = shared.traffic.get(&domain) else { return };
+    // Either is missing if the FederationPeer has changed during the handshake.
+    let Some((link, traffic)) = tuning.constrained.as_ref().zip(shared.traffic.get(&domain)) else { return };
+    let socket = meter.take_socket();
+    if let Some(Err(error)) = socket.as_ref().map(|socket| tuning.configure_compact(socket)) {
+        tracing::debug!(domain, %error, "cannot set the TCP options of a compact link");
+    }
     meter.attribute_to(traffic.clone());
-    traffic.record_compact(CompactProgress::default());
+    let (adopt, adopted) = oneshot::channel();
+    drop(shared.events.send(StreamEvent::Compact(domain.clone(), rank, Event::Established { dialled, adopt })));
+    let Ok(output) = adopted.await else {
+        return tracing::debug!(domain, "dropping a compact link, because a better one exists");
+    };
+    tracing::info!(domain, dialled, "compact link established");
+    traffic.record_connection();
     let now = Instant::now();
     let mut connection = Connection {
-        statements: session.map(|session| Exchange::new(shared.clone(), session, link.statement_interval)),
+        statements: session.map(|session| Exchange::new(shared.clone(), session)),
+        link: Adaptation::new(shared.clone(), link, traffic),
         shared,
         domain,
         rank,
         tuning,
-        link,
-        keepalive_interval: if dialled { KEEPALIVE_INTERVAL } else { ACCEPTOR_KEEPALIVE_INTERVAL },
-        failover: None,
+        dialled,
         meter,
-        traffic,
         codec,
         chunks,
-        window: Window::new(link.segment_bytes, now),
         batch: Vec::new(),
         reading_since: now,
+        blocked_since: now,
+        blocked_for: Duration::ZERO,
         owed_acks: 0,
+        unacknowledged_bytes: 0,
         ack_at: now,
         frames: BytesMut::new(),
         frames_at: now,
@@ -83,13 +100,14 @@ pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Es
         has_moved: false,
         closing: None,
     };
-    let (adopt, adopted) = oneshot::channel();
-    connection.emit(Event::Established { dialled, adopt });
-    let Ok(output) = adopted.await else {
-        return tracing::debug!(domain = connection.domain, "dropping a compact link, because a better one exists");
-    };
-    tracing::info!(domain = connection.domain, dialled, "compact link established");
     let end = connection.run(io, output).await;
+    // After an ordinary close, the kernel would keep sending old data, ahead of the next connection's.
+    if let Some(socket) = socket
+        && (matches!(end, End::Lost(_)) && connection.closing.is_none() || connection.link.flow.has_much_in_transit())
+        && let Err(error) = SockRef::from(&socket).set_linger(Some(Duration::ZERO))
+    {
+        tracing::debug!(domain = connection.domain, %error, "cannot reset a compact link");
+    }
     // The stanzas that preceded the end are valid.
     if !connection.batch.is_empty() {
         drop(connection.shared.stanzas.send(std::mem::take(&mut connection.batch)).await);
@@ -104,22 +122,23 @@ struct Connection {
     domain: Box<str>,
     rank: Rank,
     tuning: &'static Tuning,
-    link: &'static Constrained,
-    keepalive_interval: Duration,
-    /// Set while the peer is a hub with a standby.
-    failover: Option<FailoverTimers>,
+    dialled: bool,
+    link: Adaptation,
     meter: Meter,
-    traffic: Traffic,
     codec: Codec,
     /// `None` unless the peer is paired.
     statements: Option<Exchange>,
     chunks: chunk::Reader,
-    window: Window,
     /// Decoded stanzas that wait for the event loop. The connection is not read meanwhile.
     batch: Vec<Inbound>,
     /// When reading last resumed. The peer's silence does not count before that.
     reading_since: Instant,
+    /// When the current batch began to wait, and how long earlier ones have waited since the last heartbeat.
+    blocked_since: Instant,
+    blocked_for: Duration,
     owed_acks: usize,
+    /// The data that has arrived since the last request.
+    unacknowledged_bytes: usize,
     /// When the owed acknowledgements are due.
     ack_at: Instant,
     /// Encoded frames that wait for the window.
@@ -146,19 +165,21 @@ impl Connection {
         let (mut input, mut unwritten, mut is_writing) = (vec![0; 16 << 10], BytesMut::new(), false);
         let stanzas = self.shared.stanzas.clone();
         let mut peers = self.shared.peers.clone();
-        self.update_timers();
+        self.link.configure(&self.domain);
         loop {
             let now = Instant::now();
             if let Some(end) = self.decode(now) {
                 break end;
             }
+            self.adapt(now);
             if !is_writing && let Some(chunk) = self.next_chunk(now) {
                 (unwritten, is_writing) = (chunk.as_slice().into(), true);
             }
-            self.request_output();
             self.publish();
-            let timeout = self.timeout_at();
-            let wake = timeout.into_iter().chain(self.next_write_at().filter(|_| !is_writing)).min();
+            self.request_output();
+            let write_at = self.next_write_at().filter(|_| !is_writing);
+            let wake =
+                [self.timeout_at(), self.stuck_at(), write_at, self.link.deadline(now)].into_iter().flatten().min();
             let has_room = self.frames.len() < chunk::MAX_DATA_BYTES;
             tokio::select! {
                 biased;
@@ -168,7 +189,7 @@ impl Connection {
                         None => self.close(End::Clean, &ORDERLY_CLOSE),
                     }
                 }
-                () = peers.changed() => self.update_timers(),
+                () = peers.changed() => self.link.configure(&self.domain),
                 written = write_all(&mut writer, &mut unwritten), if is_writing => match written {
                     Ok(()) => is_writing = false,
                     Err(error) => break End::Lost(error.to_string()),
@@ -181,24 +202,42 @@ impl Connection {
                     let Ok(permit) = permit else { break End::Clean };
                     permit.send(std::mem::take(&mut self.batch));
                     self.reading_since = Instant::now();
+                    self.blocked_for += self.reading_since - self.blocked_since;
                 }
                 read = reader.read(&mut input), if self.batch.is_empty() && !self.is_overdue(now) => match read {
                     Ok(0) => break End::Lost("the peer closed the connection".to_owned()),
                     Ok(read) => self.feed(&input[..read]),
                     Err(error) => break End::Lost(error.to_string()),
                 },
-                () = sleep_until(wake.unwrap_or(now + HEARTBEAT_INTERVAL)) => {
+                () = sleep_until(wake.unwrap_or(now + MAX_HEARTBEAT_INTERVAL)) => {
                     // Bytes of an incomplete TLS record postpone the timeout without waking this task.
                     if self.timeout_at().is_some_and(|at| Instant::now() >= at) {
                         break End::Lost(format!("nothing arrived for {} s", self.ack_timeout().as_secs()));
+                    }
+                    if self.stuck_at().is_some_and(|at| Instant::now() >= at) {
+                        break End::Lost("the network has become much slower, or has failed".to_owned());
                     }
                 }
             }
         }
     }
 
-    fn update_timers(&mut self) {
-        self.failover = if self.shared.peers.has_standby(&self.domain) { self.link.failover } else { None };
+    fn window(&self) -> &Window {
+        self.link.flow.window()
+    }
+
+    /// Applies the latest measurements, and tells the peer of them.
+    fn adapt(&mut self, now: Instant) {
+        self.link.flow.tick(self.link.time(now));
+        if let Some(statements) = &mut self.statements {
+            statements.interval = self.link.timers().statement_interval;
+        }
+        if self.closing.is_none()
+            && self.frames.len() < chunk::MAX_DATA_BYTES
+            && let Some(state) = self.link.take_announcement()
+        {
+            self.queue(&Control::Link(state));
+        }
     }
 
     /// Whether the time for closing is over. A peer that keeps sending must not extend it.
@@ -216,8 +255,11 @@ impl Connection {
         if self.has_failed() {
             return;
         }
+        let now = self.link.time(Instant::now());
         let fed = self.chunks.feed(input, |data| {
             self.has_moved = true;
+            self.unacknowledged_bytes += data.len();
+            self.link.flow.on_data(data.len(), now);
             self.codec.feed(data);
         });
         if let Err(error) = fed {
@@ -231,13 +273,20 @@ impl Connection {
         if self.owed_acks == 0 {
             self.ack_at = now + LINGER;
         }
+        if signals.requests > 0 && std::mem::take(&mut self.unacknowledged_bytes) >= PROMPT_ACK_BYTES {
+            self.ack_at = now;
+        }
         self.owed_acks += signals.requests;
         // The rest of a stanza must not travel alone, if the window reopens and more output is waiting in egress.
-        if !self.window.is_open() {
+        if !self.window().is_open() {
             self.frames_at = now + LINGER;
         }
+        let time = self.link.time(now);
+        if signals.has_heartbeat {
+            self.link.flow.on_heartbeat(time);
+        }
         for _ in 0..signals.acks {
-            match self.window.acknowledge(now) {
+            match self.link.flow.acknowledge(time) {
                 Some(bytes) => self.has_moved |= bytes > 0,
                 None => self.reject("bad-format", "an acknowledgement has no request"),
             }
@@ -245,6 +294,7 @@ impl Connection {
         if !self.batch.is_empty() {
             return None;
         }
+        self.blocked_since = now;
         let mut batch_bytes = 0;
         while self.batch.len() < MAX_BATCH_STANZAS && batch_bytes < MAX_BATCH_BYTES {
             match self.codec.next() {
@@ -264,6 +314,7 @@ impl Connection {
                         break;
                     }
                 }
+                Ok(Some(Decoded::Control(Control::Link(state)))) => self.link.on_peer_state(state, now),
                 Ok(Some(Decoded::Hello(_) | Decoded::Control(_))) => {
                     self.reject("bad-format", "a handshake frame followed the handshake");
                     break;
@@ -321,13 +372,13 @@ impl Connection {
 
     fn chunk_bytes(&self) -> usize {
         let is_file = self.last_priority == Priority::File && self.overtaking_bytes == 0;
-        if is_file { self.window.file_chunk_bytes() } else { self.window.chunk_bytes() }
+        if is_file { self.window().file_chunk_bytes() } else { self.window().chunk_bytes() }
     }
 
     /// Asks for output only when it can be sent at once. Other output stays in egress, which schedules it.
     fn request_output(&mut self) {
         let missing = self.chunk_bytes().saturating_sub(self.frames.len());
-        if missing > 0 && self.window.is_open() && !self.awaits_output && self.closing.is_none() {
+        if missing > 0 && self.window().is_open() && !self.awaits_output && self.closing.is_none() {
             self.awaits_output = true;
             self.emit(Event::Writable(missing * XML_EXPANSION));
         }
@@ -336,42 +387,76 @@ impl Connection {
     /// When the waiting frames are due. `None` if there are none, or they must wait for the window.
     fn data_at(&self) -> Option<Instant> {
         let is_closing = self.closing.is_some();
-        let overtakes = self.overtaking_bytes > 0 && self.window.has_reserve_for(self.overtaking_bytes);
-        let is_forced = is_closing || overtakes && !self.window.is_open();
+        let overtakes = self.overtaking_bytes > 0 && self.window().has_reserve_for(self.overtaking_bytes);
+        let is_forced = is_closing || overtakes && !self.window().is_open();
         let is_due = is_forced || self.frames.len() >= self.chunk_bytes();
-        let may_wait = !overtakes && self.window.has_slow_segment_in_transit();
-        let follows_file = !overtakes && self.last_priority == Priority::File && self.window.requested_bytes() > 0;
+        let may_wait = !overtakes && self.window().has_slow_segment_in_transit();
+        let follows_file = !overtakes && self.last_priority == Priority::File && self.window().requested_bytes() > 0;
         let linger = match (may_wait, follows_file) {
             (true, _) => SLOW_LINGER,
-            (false, true) if self.tuning.constrained.is_some() => FILE_LINGER,
+            (false, true) if !self.link.is_fast() => FILE_LINGER,
             _ => Duration::ZERO,
         };
         let due = if is_due { self.last_write } else { self.frames_at + linger };
-        (!self.frames.is_empty() && (is_forced || self.window.is_open())).then_some(due)
+        (!self.frames.is_empty() && (is_forced || self.window().is_open())).then_some(due)
     }
 
     fn keepalive_at(&self) -> Option<Instant> {
-        let interval = self.failover.map_or(self.keepalive_interval, |timers| timers.keepalive_interval);
-        self.window.waiting_since().is_none().then(|| self.meter.last_arrival() + interval)
+        let interval = match self.link.failover() {
+            Some(failover) => failover.keepalive_interval,
+            None if self.dialled => self.link.timers().liveness.keepalive_interval,
+            None => self.link.timers().liveness.keepalive_interval * ACCEPTOR_KEEPALIVE_PERCENT / 100,
+        };
+        self.window().waiting_since().is_none().then(|| self.meter.last_arrival() + interval)
+    }
+
+    fn heartbeat_at(&self) -> Option<Instant> {
+        let round_trips = self.window().base_round_trip().map_or(Duration::ZERO, |time| time * 2);
+        let interval = round_trips.clamp(MIN_HEARTBEAT_INTERVAL, MAX_HEARTBEAT_INTERVAL);
+        (!self.batch.is_empty()).then(|| self.blocked_since + interval.saturating_sub(self.blocked_for))
+    }
+
+    fn probe_at(&self) -> Option<Instant> {
+        let is_free = self.frames.len() <= MAX_PROBE_DATA_BYTES && self.closing.is_none();
+        self.link.flow.probe_at().filter(|_| is_free).map(|time| self.link.instant(time))
     }
 
     fn next_write_at(&self) -> Option<Instant> {
         let ack = (self.owed_acks > 0).then_some(self.ack_at);
-        let heartbeat = (!self.batch.is_empty()).then(|| self.last_write.max(self.reading_since) + HEARTBEAT_INTERVAL);
-        [self.data_at(), ack, self.keepalive_at(), heartbeat].into_iter().flatten().min()
+        [self.data_at(), ack, self.keepalive_at(), self.heartbeat_at(), self.probe_at()].into_iter().flatten().min()
     }
 
     /// Returns the next chunk, if one is due. It becomes one TLS record.
     fn next_chunk(&mut self, now: Instant) -> Option<Vec<u8>> {
         self.next_write_at().filter(|at| now >= *at)?;
+        let is_due = |at: Option<Instant>| at.is_some_and(|at| now >= at);
+        let time = self.link.time(now);
         let bytes = if self.data_at().is_some() { self.frames.len().min(self.chunk_bytes()) } else { 0 };
         self.overtaking_bytes = self.overtaking_bytes.saturating_sub(bytes);
-        let mut request = bytes > 0 && self.window.send(bytes, now);
-        if self.keepalive_at().is_some_and(|at| now >= at) {
-            self.window.request(now);
-            request = true;
+        let mut heartbeats = 0;
+        let mut request = true;
+        // An acknowledgement must not wait for the padding, because the peer may be measuring too.
+        let delays_ack = self.owed_acks > 0 && self.link.flow.is_probe_padded();
+        if is_due(self.probe_at()) && !delays_ack {
+            heartbeats = self.link.flow.send_probe(time);
+        } else if bytes == 0 || !self.link.flow.send(bytes, time) {
+            // The bearer decides which files are fetched, so the first exchange about one must reveal a change.
+            let starts_file =
+                bytes > 0 && self.last_priority == Priority::File && self.window().waiting_since().is_none();
+            request = is_due(self.keepalive_at()) || starts_file && self.tuning.is_adaptive();
+            if request {
+                self.link.flow.send_keepalive(time);
+            }
         }
-        let mut out = Vec::with_capacity(bytes + 3);
+        if is_due(self.heartbeat_at()) {
+            heartbeats += 1;
+            self.blocked_since = now;
+            self.blocked_for = Duration::ZERO;
+        }
+        let mut out = Vec::with_capacity(heartbeats + bytes + 3);
+        for _ in 0..heartbeats {
+            chunk::encode(Flags::default(), &[], &mut out);
+        }
         // Further acknowledgements travel in empty chunks of the same record.
         let extra_acks = self.owed_acks.saturating_sub(1).min(chunk::MAX_DATA_BYTES);
         for _ in 0..extra_acks {
@@ -385,10 +470,11 @@ impl Connection {
 
     /// How long the peer may stay silent while it owes an acknowledgement.
     fn ack_timeout(&self) -> Duration {
-        let minimum = self.failover.map_or(self.link.min_ack_timeout, |timers| timers.min_ack_timeout);
-        match self.window.smoothed_round_trip() {
+        let failover = self.link.failover();
+        let minimum = failover.unwrap_or(self.link.timers().liveness).min_ack_timeout;
+        match self.window().smoothed_round_trip() {
             Some(round_trip) => minimum + round_trip.min(self.tuning.max_round_trip) * ACK_TIMEOUT_ROUND_TRIPS,
-            None if self.failover.is_some() => minimum + self.tuning.max_round_trip,
+            None if failover.is_some() => minimum + self.tuning.max_round_trip,
             None => self.tuning.stall_timeout,
         }
     }
@@ -398,19 +484,29 @@ impl Connection {
         if let Some((_, deadline)) = &self.closing {
             return Some(*deadline);
         }
-        let waiting_since = self.window.waiting_since().filter(|_| self.batch.is_empty())?;
+        let waiting_since = self.link.instant(self.window().waiting_since().filter(|_| self.batch.is_empty())?);
         Some(waiting_since.max(self.meter.last_arrival()).max(self.reading_since) + self.ack_timeout())
+    }
+
+    /// See [`Flow::stuck_at`](warren_compact::flow::Flow::stuck_at). Acknowledgements may wait unread during back-pressure.
+    fn stuck_at(&self) -> Option<Instant> {
+        let at = self.link.instant(self.link.flow.stuck_at().filter(|_| self.batch.is_empty())?);
+        Some(at.max(self.reading_since + LINGER))
     }
 
     fn publish(&mut self) {
         // A closing connection may already have a successor.
-        if self.closing.is_none() {
-            self.traffic.set_estimate(self.window.estimate());
-            self.traffic.record_compact(CompactProgress {
-                pending_bytes: self.frames.len() + self.window.requested_bytes(),
-                receiving: self.codec.unread() > 0,
-                moved: std::mem::take(&mut self.has_moved),
-            });
+        if self.closing.is_some() {
+            return;
+        }
+        let progress = CompactProgress {
+            pending_bytes: self.frames.len() + self.window().requested_bytes(),
+            receiving: self.codec.unread() > 0,
+            moved: std::mem::take(&mut self.has_moved),
+            ..CompactProgress::default()
+        };
+        if self.link.publish(progress) {
+            self.emit(Event::Changed);
         }
     }
 

@@ -4,6 +4,8 @@
 //! If its FederationPeer for the domain does not allow the compact link, it declines, and both ends continue with XML on
 //! the same connection. Paired sites exchange signatures instead, and never use XML.
 
+use std::net::SocketAddr;
+
 use anyhow::{Context, bail, ensure};
 use data_encoding::HEXLOWER;
 use tokio::io::AsyncReadExt;
@@ -20,7 +22,7 @@ use crate::clock;
 use crate::link::s2s::certificates::{ChannelBinding, method};
 use crate::link::s2s::dial::{send, verify};
 use crate::link::s2s::failures::{NotAuthenticated, Twin};
-use crate::link::s2s::traffic::Meter;
+use crate::link::s2s::meter::Meter;
 use crate::link::s2s::tuning::Tuning;
 use crate::link::s2s::{Shared, StreamEvent};
 
@@ -37,6 +39,8 @@ pub(in crate::link::s2s) enum Outcome {
 
 /// An authenticated connection.
 pub(in crate::link::s2s) struct Established {
+    /// The address that this site has dialled.
+    pub address: Option<SocketAddr>,
     pub(super) channel: Channel,
     pub(super) domain: Box<str>,
     pub(super) rank: Rank,
@@ -88,7 +92,7 @@ impl Channel {
     ) -> Outcome {
         self.codec.set_authenticated();
         let (domain, meter) = (domain.into(), meter.clone());
-        Outcome::Compact(Box::new(Established { channel: self, domain, rank, dialled, meter, session }))
+        Outcome::Compact(Box::new(Established { address: None, channel: self, domain, rank, dialled, meter, session }))
     }
 }
 

@@ -15,9 +15,9 @@ use warren_stream::Backoff;
 use super::{Event, Negotiations, wire};
 use crate::cluster::{Cluster, PeerLinkEvent};
 use crate::link::s2s::traffic::TrafficTable;
-use crate::link::s2s::tuning::Tuning;
+use crate::link::s2s::tuning::idle_dial_delay;
 
-/// How often the core learns of the progress on each slow link.
+/// How often the core learns of the progress on each slow or compact link.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The compact links of one node.
@@ -36,7 +36,7 @@ pub(in crate::link::s2s) struct Links {
 impl Links {
     pub fn new(negotiations: Negotiations, traffic: TrafficTable, backoff: Backoff, seed: u64) -> Self {
         Self {
-            relay: Relay::new(|profile| Tuning::of(profile).compact().idle_dial_delay, backoff, seed),
+            relay: Relay::new(idle_dial_delay, backoff, seed),
             connections: BTreeMap::new(),
             negotiations,
             traffic,
@@ -73,6 +73,11 @@ impl Links {
                 }
             }
             Event::Writable(bytes) => self.relay.on_writable(domain, rank, bytes),
+            Event::Changed => {
+                if let Some(traffic) = self.traffic.get(domain).filter(|_| self.relay.holds(domain)) {
+                    self.relay.report(domain, traffic.take_report(true));
+                }
+            }
             Event::Closed(end) => {
                 self.relay.on_closed(domain, rank, &end, now);
                 self.negotiations.retain_connections(|domain| self.relay.carries(domain));
@@ -103,7 +108,7 @@ impl Links {
         }
     }
 
-    /// Reports the progress on the links to all slow peers, including those that get XML.
+    /// Reports the progress on the compact links, and on the XML streams to slow peers.
     pub fn tick(&mut self, site: &Site, now: Duration) {
         self.relay.tick(now);
         if now < self.next_report {
@@ -111,11 +116,12 @@ impl Links {
         }
         self.next_report = now + REPORT_INTERVAL;
         self.negotiations.retain_connections(|domain| self.relay.carries(domain));
-        for (domain, _) in site.peers.iter().filter(|(_, config)| config.slow) {
+        for (domain, config) in &site.peers {
             let Some(traffic) = self.traffic.get(domain) else { continue };
             if self.relay.holds(domain) {
                 self.relay.report(domain, traffic.take_report(true));
-            } else if !self.relay.carries(domain)
+            } else if config.slow
+                && !self.relay.carries(domain)
                 && let report = traffic.take_report(false)
                 && report.moved
             {

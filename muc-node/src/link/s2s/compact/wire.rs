@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use warren_mesh::grpc::proto::peer_link::{self as proto, What};
+use warren_model::{Bearer, DailyUsage};
 use warren_node::LinkReport;
 use warren_node::relay::{Buffer, Holding, Message, Priority, Rank};
 
@@ -19,6 +20,13 @@ pub(super) fn encode(message: Message) -> What {
             pending_bytes: saturate(report.pending_bytes),
             receiving: report.receiving,
             moved: report.moved,
+            bearer: report.bearer.map(|Bearer { is_slow, bits_per_second, is_lower_bound, quick_file_bytes }| {
+                proto::Bearer { is_slow, bits_per_second, is_lower_bound, quick_file_bytes }
+            }),
+            bytes_today: report.usage.bytes,
+            budget_bytes: report.usage.budget_bytes.unwrap_or(0),
+            is_budget_spent: report.usage.is_spent,
+            pauses_files: report.pauses_files,
         }),
         Message::Released { rank, is_clean, retry_after } => What::Released(proto::Released {
             rank: rank.0,
@@ -55,6 +63,20 @@ pub(super) fn decode(what: What) -> Message {
                 pending_bytes: holding.pending_bytes as usize,
                 receiving: holding.receiving,
                 moved: holding.moved,
+                bearer: holding.bearer.map(
+                    |proto::Bearer { is_slow, bits_per_second, is_lower_bound, quick_file_bytes }| Bearer {
+                        is_slow,
+                        bits_per_second,
+                        is_lower_bound,
+                        quick_file_bytes,
+                    },
+                ),
+                usage: DailyUsage {
+                    bytes: holding.bytes_today,
+                    budget_bytes: (holding.budget_bytes > 0).then_some(holding.budget_bytes),
+                    is_spent: holding.is_budget_spent,
+                },
+                pauses_files: holding.pauses_files,
             },
         }),
         What::Released(released) => Message::Released {
@@ -86,18 +108,28 @@ mod tests {
     use super::*;
 
     #[test]
+    fn the_other_nodes_learn_the_bearer_and_the_budget() {
+        let bearer = Bearer { is_slow: true, bits_per_second: 2400, is_lower_bound: false, quick_file_bytes: 36_000 };
+        let usage = DailyUsage { bytes: 3, budget_bytes: Some(2), is_spent: true };
+        let report =
+            LinkReport { compact: true, bearer: Some(bearer), usage, pauses_files: true, ..LinkReport::default() };
+        let message = Message::Holding(Holding { rank: Rank(7), dialled: false, write_bytes: 400, report });
+        assert_eq!(decode(encode(message.clone())), message);
+    }
+
+    #[test]
     fn each_message_has_the_form_that_earlier_releases_use() {
         let rank = Rank(7);
         let round_trip = Duration::from_secs(2);
-        let report = LinkReport { compact: true, round_trip, pending_bytes: 30, receiving: false, moved: true };
+        let report = LinkReport { compact: true, round_trip, pending_bytes: 30, moved: true, ..LinkReport::default() };
         let holding = proto::Holding {
             rank: 7,
             dialled: true,
             write_bytes: 400,
             round_trip_millis: 2000,
             pending_bytes: 30,
-            receiving: false,
             moved: true,
+            ..proto::Holding::default()
         };
         let output = |priority, number| {
             let buffer = Buffer { xml: "<a/>".into(), priority, has_more: true };

@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 
 use tokio::io::{AsyncWriteExt, DuplexStream};
 use tokio::sync::watch;
+use tokio::time::sleep;
 use warren_model::PeerConfig;
 use warren_room::Site;
 
@@ -42,7 +43,7 @@ impl Network for MockNetwork {
         Ok(self.addresses.iter().map(target).collect())
     }
 
-    async fn connect(&self, address: SocketAddr, _: &Tuning) -> io::Result<BoxedIo> {
+    async fn connect(&self, address: SocketAddr, _: &Tuning) -> io::Result<(BoxedIo, Meter)> {
         self.dialled.lock().unwrap().push(address.ip().to_string());
         if self.refuses {
             return Err(io::ErrorKind::ConnectionRefused.into());
@@ -56,7 +57,7 @@ impl Network for MockNetwork {
         let (client, server) = tokio::io::duplex(4 << 10);
         tokio::spawn(serve(server, self.round_trip, verification, self.received.clone(), index));
         sleep(self.round_trip).await;
-        Ok(Box::pin(client))
+        Ok(Meter::wrap(Box::pin(client)))
     }
 }
 
@@ -237,7 +238,7 @@ async fn a_silent_peer_is_dialled_again_before_the_first_attempt_times_out() {
         down_until: Some(Instant::now() + Duration::from_secs(5)),
         ..MockNetwork::server(Duration::ZERO, Duration::from_millis(10))
     };
-    assert_eq!(Service::with_peer("a.lit", Vec::new()).open(&network()).await.unwrap().as_secs(), 6);
+    assert_eq!(Service::with_peer("a.lit", Vec::new()).open(&network()).await.unwrap().as_secs(), 9);
     let error = Service::plain().open(&network()).await.unwrap_err();
     assert!(error.is::<NoConnection>() && format!("{error:#}").contains("timed out"), "{error:#}");
 }

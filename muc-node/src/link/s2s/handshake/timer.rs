@@ -7,7 +7,8 @@ use tokio::time::{Instant, timeout_at};
 use warren_tls::BoxedIo;
 
 use crate::link::s2s::dial::send;
-use crate::link::s2s::traffic::Meter;
+use crate::link::s2s::meter::Meter;
+use crate::link::s2s::redial::Redial;
 use crate::link::s2s::tuning::Tuning;
 
 /// The fixed part of the time allowed for stream negotiation. The time for [`NEGOTIATION_ROUND_TRIPS`] is added to it.
@@ -26,9 +27,12 @@ pub(super) const LAST_DIALBACK_TIMEOUT: Duration = Duration::from_secs(30);
 /// The deadlines for negotiating one stream. They scale with the round-trip time, which is measured during the
 /// negotiation.
 ///
-/// The TCP handshake is not measured, because a proxy or load balancer may complete it on the server's behalf.
+/// The TCP handshake is no sample of it, because a proxy or load balancer may complete it on the server's behalf.
 pub(super) struct Timer {
     tuning: &'static Tuning,
+    /// The longest silence on a constrained link.
+    max_silence: Duration,
+    connect_time: Duration,
     meter: Meter,
     /// Multiplies the dialback timeout.
     factor: u32,
@@ -41,10 +45,12 @@ pub(super) struct Timer {
 }
 
 impl Timer {
-    /// Starts the timer for a connection that has just been established.
-    pub fn new(tuning: &'static Tuning, meter: Meter, factor: u32) -> Self {
+    /// Starts the timer for a connection that has just been established after `connect_time`.
+    pub fn new(tuning: &'static Tuning, redial: Redial, connect_time: Duration, meter: Meter, factor: u32) -> Self {
         Self {
             tuning,
+            max_silence: redial.handshake_silence(connect_time),
+            connect_time,
             meter,
             factor,
             connected_at: Instant::now(),
@@ -57,6 +63,10 @@ impl Timer {
 
     pub fn meter(&self) -> &Meter {
         &self.meter
+    }
+
+    pub fn connect_time(&self) -> Duration {
+        self.connect_time
     }
 
     pub fn round_trip(&self) -> Option<Duration> {
@@ -93,7 +103,7 @@ impl Timer {
     pub async fn limit<T>(&self, step: impl Future<Output = T>) -> anyhow::Result<T> {
         // On a constrained link, the time depends on the size of the certificates more than on the round trip.
         if let (Some(link), None) = (&self.tuning.constrained, self.dialback_deadline) {
-            let step = self.meter.unless_silent(self.tuning.stall_timeout, step);
+            let step = self.meter.unless_silent(self.max_silence, step);
             return within(self.connected_at + link.handshake_limit, step).await?;
         }
         let negotiation =

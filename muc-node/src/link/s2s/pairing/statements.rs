@@ -20,7 +20,8 @@ pub(in crate::link::s2s) struct Exchange {
     shared: Arc<Shared>,
     session: Session,
     latest: watch::Receiver<Option<Arc<Stored>>>,
-    interval: Duration,
+    /// The shortest time between two frames.
+    pub interval: Duration,
     next_frame_at: Instant,
     may_have_frame: bool,
     unstored: Vec<Update>,
@@ -28,8 +29,7 @@ pub(in crate::link::s2s) struct Exchange {
 }
 
 impl Exchange {
-    /// `interval` is the shortest time between two frames.
-    pub fn new(shared: Arc<Shared>, session: Session, interval: Duration) -> Self {
+    pub fn new(shared: Arc<Shared>, session: Session) -> Self {
         let mut latest = shared.keyring.latest.clone();
         latest.mark_changed();
         let next_frame_at = Instant::now();
@@ -37,7 +37,7 @@ impl Exchange {
             shared,
             session,
             latest,
-            interval,
+            interval: Duration::ZERO,
             next_frame_at,
             may_have_frame: false,
             unstored: Vec::new(),

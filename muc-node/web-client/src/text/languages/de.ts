@@ -338,6 +338,13 @@ export default {
   about: (time) => `etwa ${time}`,
   awaitingSites: "Wartet auf die Bestätigung anderer Standorte",
   statusOffline: "Sie sind nicht verbunden. Der Stand kann veraltet sein.",
+  linkTo: (site) => `Verbindung zu ${site}`,
+  linkSlow: "Langsam",
+  linkFast: "Schnell",
+  atLeast: (amount) => `mindestens ${amount}`,
+  usedToday: (used) => `Heute ${used}`,
+  usedOfBudget: (used, budget) => `Heute ${used} von ${budget}`,
+  budgetSpent: "Das heutige Datenvolumen ist verbraucht. Dateien warten bis morgen, Nachrichten kommen weiter an.",
   findSite: "Standort suchen",
   deliveryStates: {
     missing: "Fehlt",

@@ -321,6 +321,13 @@ const texts = {
   about: (time: string) => `about ${time}`,
   awaitingSites: "Waiting for other sites to confirm",
   statusOffline: "You are not connected, so this may be out of date.",
+  linkTo: (site: string) => `Link to ${site}`,
+  linkSlow: "Slow",
+  linkFast: "Fast",
+  atLeast: (amount: string) => `at least ${amount}`,
+  usedToday: (used: string) => `${used} today`,
+  usedOfBudget: (used: string, budget: string) => `${used} of ${budget} today`,
+  budgetSpent: "Today’s data budget is used up. Files wait until tomorrow, and messages still arrive.",
   findSite: "Find a site",
   deliveryStates: {
     missing: "Missing",

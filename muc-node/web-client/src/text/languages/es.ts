@@ -334,6 +334,13 @@ export default {
   about: (time) => `aprox. ${time}`,
   awaitingSites: "Esperando la confirmación de otras sedes",
   statusOffline: "No tienes conexión, así que esto puede estar desactualizado.",
+  linkTo: (site) => `Enlace con ${site}`,
+  linkSlow: "Lento",
+  linkFast: "Rápido",
+  atLeast: (amount) => `al menos ${amount}`,
+  usedToday: (used) => `${used} hoy`,
+  usedOfBudget: (used, budget) => `${used} de ${budget} hoy`,
+  budgetSpent: "Se han agotado los datos de hoy. Los archivos esperan hasta mañana y los mensajes siguen llegando.",
   findSite: "Buscar una sede",
   deliveryStates: {
     missing: "Falta",

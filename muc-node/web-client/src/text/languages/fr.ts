@@ -336,6 +336,14 @@ export default {
   about: (time) => `environ ${time}`,
   awaitingSites: "En attente de la confirmation d’autres sites",
   statusOffline: "Sans connexion, cet état peut être périmé.",
+  linkTo: (site) => `Liaison avec ${site}`,
+  linkSlow: "Lente",
+  linkFast: "Rapide",
+  atLeast: (amount) => `au moins ${amount}`,
+  usedToday: (used) => `${used} aujourd’hui`,
+  usedOfBudget: (used, budget) => `${used} sur ${budget} aujourd’hui`,
+  budgetSpent:
+    "Le volume de données du jour est épuisé. Les fichiers attendent demain, et les messages arrivent toujours.",
   findSite: "Chercher un site",
   deliveryStates: {
     missing: "Manquant",

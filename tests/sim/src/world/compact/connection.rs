@@ -120,6 +120,7 @@ impl Connection {
             pending_bytes: unsent.len() + propagating.iter().map(|(_, bytes)| bytes.len()).sum::<usize>(),
             receiving: self.codecs[site].unread() > 0,
             moved: self.has_moved,
+            ..LinkReport::default()
         }
     }
 

@@ -74,6 +74,7 @@ impl Network {
             pending_bytes: outbound.sending.as_ref().map_or(0, |(_, bits)| bits.div_ceil(8)),
             receiving: inbound.sending.is_some(),
             moved: outbound.has_moved || inbound.has_moved,
+            ..LinkReport::default()
         };
         let domain = self.sites[other].domain().to_owned();
         self.report(site, || Input::LinkReport(domain.as_str().into(), report));

@@ -19,7 +19,7 @@ impl Federation<'_> {
         self.room.presence().readmit_vouched_users();
         self.room.presence().renegotiate_summaries(old);
         self.room.files().reconfigure_transfers(old);
-        self.room.joins().renegotiate_files(old);
+        self.room.joins().renegotiate_extensions(old);
         self.room.sequence().review_held_messages();
         self.room.sender().removal().report_lifted_service_bans(old);
         if old.bans != self.room.info.site().bans || old.peers != self.room.info.site().peers {

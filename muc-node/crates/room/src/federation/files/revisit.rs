@@ -1,12 +1,12 @@
-//! Returns to files whose transfer has ended: the large ones that a standby's hub has since fetched on request, and the
-//! lost ones for which a recovery has found a source.
+//! Returns to files whose transfer has ended: the large ones that a faster bearer admits or that a standby's hub has since
+//! fetched on request, and the lost ones for which a recovery has found a source.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::Retry;
-use warren_federation::files::{Demand, Download, FileAccess, Lane, Signal};
+use warren_federation::files::{Demand, Download, FileAccess, Lane, Limits, Signal};
+use warren_federation::{Retry, Site};
 use warren_model::Seq;
 use warren_model::files::{FileId, FileQuery, FileRow, FileState};
 
@@ -15,6 +15,8 @@ use crate::federation::PeerFeature;
 
 /// The number of log positions whose files one read returns.
 const SCAN_POSITIONS: u64 = 4096;
+/// A faster bearer fetches the large files among this many of the newest log entries.
+const RECENT_POSITIONS: u64 = 1000;
 /// A `<ready/>` for a file that is not in memory is ignored beyond this many running reads.
 const MAX_READS: usize = 512;
 /// Further files are reported to a peer only once.
@@ -66,6 +68,27 @@ impl PeerFeature<'_, Transfers> {
         {
             self.scan_after(FileState::OnRequest, Seq(0));
         }
+    }
+
+    /// Returns to the recent large files if the bearer to one of the room's peers has become faster.
+    pub(super) fn rescan_after_rise(&mut self, old: &Site) {
+        let site = self.room.info.site();
+        let has_risen = |peer: &BareJid| {
+            let domain = peer.domain().as_str();
+            site.quick_file_bytes.get(domain) > old.quick_file_bytes.get(domain)
+        };
+        if self.room.federation.peers().any(has_risen) && !self.state.is_scanning(FileState::OnRequest) {
+            self.scan_after(FileState::OnRequest, self.last_old_position());
+        }
+    }
+
+    fn last_old_position(&self) -> Seq {
+        Seq(self.room.log.head().0.saturating_sub(RECENT_POSITIONS))
+    }
+
+    fn is_recent_and_quick(&self, file: &FileRow) -> bool {
+        let limits = file.source.as_ref().and_then(|source| Limits::for_peer(self.room.info.site(), source));
+        file.seq > Some(self.last_old_position()) && limits.is_some_and(|limits| limits.admits_automatically(file))
     }
 
     /// Adds a source that the recovery trusts, and asks it for the lost files.
@@ -165,9 +188,13 @@ impl PeerFeature<'_, Transfers> {
     pub(super) fn revisit(&mut self, file: FileRow) {
         let id = file.id;
         let is_lost = file.state == FileState::Unavailable;
-        if is_lost || file.state == FileState::OnRequest && self.room.info.primary().is_some() {
+        let was_too_large = file.state == FileState::OnRequest && self.is_recent_and_quick(&file);
+        if is_lost || was_too_large || file.state == FileState::OnRequest && self.room.info.primary().is_some() {
             self.demand_download(file, Demand::Automatic);
-            self.state.pending.downloads.entry(id).and_modify(|download| download.is_retry = is_lost);
+            self.state.pending.downloads.entry(id).and_modify(|download| {
+                download.is_retry = is_lost;
+                download.was_too_large = was_too_large;
+            });
         }
     }
 
@@ -183,7 +210,7 @@ impl PeerFeature<'_, Transfers> {
         let state = self.room.federation;
         for peer in state.peers().filter(|peer| **peer != download.supplier) {
             let was_on_request = download.demand != Demand::Automatic && self.policy().is_own_standby(peer);
-            if (was_lost || was_on_request) && self.may_obtain(peer, file) {
+            if (was_lost || was_on_request || download.was_too_large) && self.may_obtain(peer, file) {
                 self.report_completion(peer, file.id);
             }
         }

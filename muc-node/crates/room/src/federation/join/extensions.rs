@@ -62,26 +62,28 @@ pub(super) fn offers_files(site: &Site) -> bool {
 impl Joins<'_> {
     /// Joins again if the response may refer to an offer that no longer applies.
     pub(super) fn replace_outdated_offer(&mut self, peer: &BareJid, response: Extensions) {
+        let site = self.room.info.site();
+        let has_fast_bearer = site.peers.get(peer.domain().as_str()).is_some_and(|it| it.auto.is_some() && !it.slow);
         if self.room.federation.peering_mut(peer).is_some_and(|peering| std::mem::take(&mut peering.has_outdated_offer))
-            && response.files != offers_files(self.room.info.site())
+            && (response.files != offers_files(site) || has_fast_bearer)
         {
             self.drive_peering(peer, Event::RejoinRequested);
         }
     }
 
-    /// Repeats the joins when this site starts or stops offering files.
-    pub(in crate::federation) fn renegotiate_files(&mut self, old: &Site) {
-        if offers_files(old) == offers_files(self.room.info.site()) {
-            return;
-        }
-        for (_, peering) in self.room.federation.peerings_mut() {
+    /// Repeats the joins when this site starts or stops offering files, and when a bearer becomes fast. After a fall, the
+    /// terms change only at the next sync, because the link cannot afford one for each room.
+    pub(in crate::federation) fn renegotiate_extensions(&mut self, old: &Site) {
+        let info = &self.room.info;
+        let concerns_all = offers_files(old) != offers_files(info.site());
+        let is_outdated =
+            |peer: &&BareJid| concerns_all || info.site().has_changed_bearer(old, peer) && !info.has_slow_link(peer);
+        for peer in self.room.federation.peers().filter(is_outdated).cloned().collect::<Vec<_>>() {
+            let Some(peering) = self.room.federation.peering_mut(&peer) else { continue };
             peering.has_outdated_offer = peering.state() == PeeringState::Joining;
-        }
-        let state = &self.room.federation;
-        let has_negotiated = |peer: &&BareJid| {
-            state.is_warren(peer) && matches!(state.peering_state(peer), Some(PeeringState::Syncing | PeeringState::Up))
-        };
-        for peer in state.peers().filter(has_negotiated).cloned().collect::<Vec<_>>() {
+            if !peering.is_warren() || !matches!(peering.state(), PeeringState::Syncing | PeeringState::Up) {
+                continue;
+            }
             if self.room.federation.has_uplink_to(&peer) {
                 self.drive_peering(&peer, Event::RejoinRequested);
             } else {

@@ -124,6 +124,7 @@ impl Presence<'_> {
         let state = &self.room.federation;
         let has_changed = |peer: &&BareJid| {
             is_configured(old, peer) != is_configured(self.room.info.site(), peer)
+                && !self.room.info.site().has_changed_bearer(old, peer)
                 && state.is_up(peer)
                 && state.is_warren(peer)
         };

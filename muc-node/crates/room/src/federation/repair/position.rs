@@ -58,7 +58,7 @@ impl Positions<'_> {
         join.wants_full_archive
             && self.topology.policy().shares_archive(self.peer)
             && !info.config().archive_disabled
-            && !info.has_slow_link(self.peer)
+            && !info.has_slow_profile(self.peer)
     }
 
     /// Upstream side: places a join that was sent on behalf of `user`.

@@ -14,6 +14,7 @@ use crate::link::s2s::certificates::ChannelBinding;
 use crate::link::s2s::compact::handshake::{self, Outcome};
 use crate::link::s2s::fixture;
 use crate::link::s2s::peers::Peers;
+use crate::link::s2s::traffic::Traffic;
 
 const DOMAINS: [&str; 2] = ["rooms.lit", "ship.lit"];
 /// 75 bit/s.
@@ -62,8 +63,13 @@ impl Side {
     }
 
     async fn next_event(&mut self) -> Event {
-        let Some(StreamEvent::Compact(_, _, event)) = self.events.recv().await else { panic!("no event") };
-        event
+        loop {
+            match self.events.recv().await {
+                Some(StreamEvent::Compact(_, _, Event::Changed)) => {}
+                Some(StreamEvent::Compact(_, _, event)) => return event,
+                _ => panic!("no event"),
+            }
+        }
     }
 
     /// Sends a message as soon as the connection asks for output.
@@ -150,8 +156,11 @@ async fn connect(hf: bool, byte_time: Duration) -> ([Side; 2], Arc<AtomicBool>) 
 #[tokio::test(start_paused = true)]
 async fn an_idle_link_exchanges_one_keepalive_per_interval_and_detects_an_outage() {
     let ([mut dialler, mut acceptor], cut) = connect(false, Duration::from_millis(1)).await;
+    // The sites first exchange their `Link` frames.
+    sleep(Duration::from_secs(5)).await;
+    dialler.traffic().take_report(true);
     let before = dialler.traffic().totals();
-    sleep(KEEPALIVE_INTERVAL * 36 + Duration::from_secs(10)).await;
+    sleep(Duration::from_hours(1) + Duration::from_secs(10)).await;
     let after = dialler.traffic().totals();
     assert_eq!((after.sent - before.sent, after.received - before.received), (36, 36));
     assert!(!dialler.traffic().take_report(true).moved, "keepalives are not progress");

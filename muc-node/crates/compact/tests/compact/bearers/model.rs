@@ -1,0 +1,278 @@
+//! Two flows on a link with one queue in each direction, in virtual time.
+//!
+//! As with TCP, a connection loses nothing: what a change of the bearer interrupts crosses the new bearer first.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use warren_compact::flow::{Flow, History, Measurement};
+use warren_model::Bearer;
+
+const SEGMENT_BYTES: u16 = 536;
+/// The headers of IP, TCP and TLS.
+const PACKET_OVERHEAD_BYTES: usize = 75;
+const MESSAGE_BYTES: usize = 120;
+const MESSAGE_INTERVAL: Duration = Duration::from_secs(45);
+const HANDSHAKE_BYTES: usize = 1200;
+const HANDSHAKE_ROUND_TRIPS: u32 = 4;
+/// The retransmissions that are in the queue when a connection is reset.
+const DUPLICATE_BYTES: usize = 3000;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Shape {
+    pub bytes_per_second: u32,
+    pub round_trip: Duration,
+}
+
+impl Shape {
+    pub const FAST: Self = Self::new(10_000_000, 50);
+    pub const VSAT: Self = Self::new(256_000, 700);
+    pub const SATELLITE: Self = Self::new(9600, 600);
+    pub const RADIO: Self = Self::new(2400, 2000);
+    pub const HF: Self = Self::new(300, 4000);
+
+    pub const fn new(bits_per_second: u32, round_trip_millis: u64) -> Self {
+        Self { bytes_per_second: bits_per_second / 8, round_trip: Duration::from_millis(round_trip_millis) }
+    }
+
+    pub fn time_for(self, bytes: usize) -> Duration {
+        Duration::from_secs(bytes as u64) / self.bytes_per_second
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct Chunk {
+    data_bytes: usize,
+    padding: usize,
+    is_request: bool,
+    is_ack: bool,
+    state: Option<Measurement>,
+    /// The number of the chat message in the chunk.
+    message: Option<usize>,
+}
+
+impl Chunk {
+    fn ip_bytes(self) -> usize {
+        let payload = self.data_bytes + self.padding;
+        payload + payload.div_ceil(500).max(1) * PACKET_OVERHEAD_BYTES
+    }
+}
+
+pub struct Site {
+    flow: Flow,
+    announced: Option<Measurement>,
+    last_arrival: Duration,
+    /// The chunks on their way to the other site, with their arrival times.
+    in_transit: VecDeque<(Duration, Chunk)>,
+    busy_until: Duration,
+    /// When each chat message was written.
+    written: Vec<Duration>,
+    sent_messages: usize,
+    /// The delay of each message that has reached the other site.
+    pub delays: Vec<Duration>,
+    pub file_bytes: usize,
+    /// Whether the bearer counted as slow, with one entry for each change.
+    pub classes: Vec<bool>,
+}
+
+impl Site {
+    fn new() -> Self {
+        Self {
+            flow: Flow::new(SEGMENT_BYTES, true, History::default(), Duration::ZERO),
+            announced: None,
+            last_arrival: Duration::ZERO,
+            in_transit: VecDeque::new(),
+            busy_until: Duration::ZERO,
+            written: Vec::new(),
+            sent_messages: 0,
+            delays: Vec::new(),
+            file_bytes: 0,
+            classes: Vec::new(),
+        }
+    }
+
+    pub fn bearer(&self) -> Option<Bearer> {
+        self.flow.history().bearer()
+    }
+
+    pub fn undelivered_messages(&self) -> usize {
+        self.written.len() - self.delays.len()
+    }
+
+    fn keepalive_at(&self, index: usize) -> Option<Duration> {
+        let seconds = if self.bearer().is_some_and(|bearer| !bearer.is_slow) { [30, 51] } else { [100, 170] };
+        self.flow.window().waiting_since().is_none().then(|| self.last_arrival + Duration::from_secs(seconds[index]))
+    }
+
+    fn next_chunk(&mut self, index: usize, now: Duration) -> Option<Chunk> {
+        let window = self.flow.window();
+        let measurement = self.flow.measurement();
+        let state = measurement.filter(|new| self.announced.is_none_or(|known| new.differs_from(known)));
+        let mut chunk = if state.is_some() {
+            self.announced = state;
+            Chunk { data_bytes: 10, state, ..Chunk::default() }
+        } else if self.sent_messages < self.written.len() && (window.is_open() || window.has_reserve_for(MESSAGE_BYTES))
+        {
+            self.sent_messages += 1;
+            Chunk { data_bytes: MESSAGE_BYTES, message: Some(self.sent_messages - 1), ..Chunk::default() }
+        } else if self.flow.probe_at().is_some_and(|at| at <= now) {
+            return Some(Chunk { padding: self.flow.send_probe(now), is_request: true, ..Chunk::default() });
+        } else if self.file_bytes > 0 && window.is_open() && !self.flow.is_measuring() {
+            let data_bytes = window.file_chunk_bytes().min(self.file_bytes);
+            self.file_bytes -= data_bytes;
+            Chunk { data_bytes, ..Chunk::default() }
+        } else if self.keepalive_at(index).is_some_and(|at| at <= now) {
+            self.flow.send_keepalive(now);
+            return Some(Chunk { is_request: true, ..Chunk::default() });
+        } else {
+            return None;
+        };
+        chunk.is_request = self.flow.send(chunk.data_bytes, now);
+        Some(chunk)
+    }
+
+    fn transmit(&mut self, chunk: Chunk, shape: Option<Shape>, now: Duration) {
+        let Some(shape) = shape else { return self.in_transit.push_back((Duration::MAX, chunk)) };
+        self.busy_until = self.busy_until.max(now) + shape.time_for(chunk.ip_bytes());
+        self.in_transit.push_back((self.busy_until + shape.round_trip / 2, chunk));
+    }
+}
+
+pub struct Model {
+    pub sites: [Site; 2],
+    /// `None` during an outage.
+    shape: Option<Shape>,
+    pub now: Duration,
+    /// When the handshake ends, while there is no connection.
+    connects_at: Option<Duration>,
+    /// `None` if nobody writes.
+    pub next_message: Option<Duration>,
+    pub resets: usize,
+    pub ip_bytes: usize,
+}
+
+impl Model {
+    pub fn new(shape: Shape) -> Self {
+        Self {
+            sites: [Site::new(), Site::new()],
+            shape: Some(shape),
+            now: Duration::ZERO,
+            connects_at: Some(Duration::ZERO),
+            next_message: Some(MESSAGE_INTERVAL),
+            resets: 0,
+            ip_bytes: 0,
+        }
+    }
+
+    pub fn set_shape(&mut self, shape: Option<Shape>) {
+        self.shape = shape;
+        for site in &mut self.sites {
+            site.busy_until = self.now;
+            for (_, chunk) in std::mem::take(&mut site.in_transit) {
+                site.transmit(chunk, shape, self.now);
+            }
+        }
+        self.connects_at = self.connects_at.map(|_| self.handshake_end(0));
+    }
+
+    fn handshake_end(&self, queued_bytes: usize) -> Duration {
+        let end = |shape: Shape| {
+            self.now + shape.round_trip * HANDSHAKE_ROUND_TRIPS + shape.time_for(queued_bytes + HANDSHAKE_BYTES)
+        };
+        self.shape.map_or(Duration::MAX, end)
+    }
+
+    pub fn run(&mut self, duration: Duration) {
+        let end = self.now + duration;
+        loop {
+            self.step();
+            match self.next_event().filter(|at| *at < end) {
+                Some(at) => self.now = at.max(self.now + Duration::from_micros(1)),
+                None => break,
+            }
+        }
+        self.now = end;
+    }
+
+    fn next_event(&self) -> Option<Duration> {
+        let of_site = |(index, site): (usize, &Site)| {
+            let arrival = site.in_transit.front().map(|(at, _)| *at);
+            [arrival, site.flow.probe_at(), site.flow.stuck_at(), site.flow.deadline(), site.keepalive_at(index)]
+        };
+        let of_link = self.connects_at.or_else(|| self.sites.iter().enumerate().flat_map(of_site).flatten().min());
+        of_link.into_iter().chain(self.next_message).min()
+    }
+
+    fn step(&mut self) {
+        let now = self.now;
+        if let Some(at) = self.next_message.as_mut().filter(|at| **at <= now) {
+            *at = now + MESSAGE_INTERVAL;
+            self.sites.iter_mut().for_each(|site| site.written.push(now));
+        }
+        if self.connects_at.take_if(|at| *at <= now).is_some() {
+            self.connect();
+        }
+        if self.connects_at.is_some() {
+            return;
+        }
+        for from in 0..2 {
+            while let Some((_, chunk)) = self.sites[from].in_transit.pop_front_if(|(at, _)| *at <= now) {
+                self.receive(from, chunk);
+            }
+        }
+        if self.sites.iter().any(|site| site.flow.stuck_at().is_some_and(|at| at <= now)) {
+            self.resets += 1;
+            self.connects_at = Some(self.handshake_end(DUPLICATE_BYTES));
+            return;
+        }
+        for (index, site) in self.sites.iter_mut().enumerate() {
+            site.flow.tick(now);
+            while let Some(chunk) = site.next_chunk(index, now) {
+                self.ip_bytes += chunk.ip_bytes();
+                site.transmit(chunk, self.shape, now);
+            }
+            let is_slow = site.bearer().map(|bearer| bearer.is_slow);
+            site.classes.extend(is_slow.filter(|is_slow| site.classes.last() != Some(is_slow)));
+        }
+    }
+
+    fn connect(&mut self) {
+        let now = self.now;
+        for site in &mut self.sites {
+            site.flow = Flow::new(SEGMENT_BYTES, true, site.flow.history(), now);
+            site.flow.on_peer_state(None, now);
+            site.in_transit.clear();
+            site.announced = None;
+            site.busy_until = now;
+            site.last_arrival = now;
+            site.sent_messages = site.delays.len();
+            // The first request precedes all stanzas.
+            let chunk = Chunk { padding: site.flow.send_probe(now), is_request: true, ..Chunk::default() };
+            site.transmit(chunk, self.shape, now);
+        }
+    }
+
+    fn receive(&mut self, from: usize, chunk: Chunk) {
+        let now = self.now;
+        if let Some(number) = chunk.message {
+            let sender = &mut self.sites[from];
+            assert_eq!(number, sender.delays.len(), "a message was lost or doubled");
+            sender.delays.push(now.saturating_sub(sender.written[number]));
+        }
+        let site = &mut self.sites[1 - from];
+        site.last_arrival = now;
+        if chunk.data_bytes > 0 {
+            site.flow.on_data(chunk.data_bytes, now);
+        }
+        if chunk.state.is_some() {
+            site.flow.on_peer_state(chunk.state, now);
+        }
+        if chunk.is_ack {
+            site.flow.acknowledge(now).expect("an acknowledgement has a request");
+        }
+        if chunk.is_request {
+            self.ip_bytes += PACKET_OVERHEAD_BYTES;
+            site.transmit(Chunk { is_ack: true, ..Chunk::default() }, self.shape, now);
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Tests of the link that pairing creates: its profile, its description and its daily budget.
+
+use warren_testkit::direct::DirectClient;
+
+use crate::common::retry;
+use crate::site::{Fleet, Site};
+
+const LINKS: &str = "urn:warren:links:0";
+
+/// Waits until a client learns that its site's link has this attribute, and returns the value.
+async fn link_attribute(client: &mut DirectClient, site: &Site, name: &str) -> String {
+    let service = format!("rooms.{}", site.domain);
+    retry(async || {
+        let result = client.iq("get", Some(&service), &format!("<links xmlns='{LINKS}'/>")).await?;
+        let value = result.get_child("links", LINKS).and_then(|links| links.get_child("site", LINKS)?.attr(name));
+        value.map(str::to_owned).ok_or_else(|| anyhow::anyhow!("no link has the attribute {name}: {result:?}"))
+    })
+    .await
+}
+
+#[tokio::test]
+async fn pairing_writes_auto_and_both_sites_describe_the_link() {
+    let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &fleet.sites;
+    assert!(hub.read("peer-ship.lit.yaml").contains("profile: Auto"));
+    assert!(ship.read("peer-hub.yaml").contains("profile: Auto"));
+    for (site, check) in [(hub, "peer check ship.lit"), (ship, "peer check hub")] {
+        site.wait_for(check, "fast, at least").await;
+        assert!(site.wait_for("status", "fast, at least").await.contains(" today"));
+        let mut client = site.enter("ops").await.unwrap();
+        assert_eq!(link_attribute(&mut client, site, "speed").await, "fast");
+    }
+}
+
+#[tokio::test]
+async fn a_budget_of_one_site_applies_on_both_and_a_tiny_one_is_refused() {
+    let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &fleet.sites;
+    ship.edit("peer-hub.yaml", "profile: Auto", "profile: Auto\n  dailyBudgetBytes: 20");
+    ship.assert_fails("reload", "write at least 1M").await;
+    ship.edit("peer-hub.yaml", "dailyBudgetBytes: 20", "dailyBudgetBytes: 20M");
+    ship.ok("reload").await;
+    for site in [ship, hub] {
+        site.wait_for("status", "of 20 MB today").await;
+        let mut client = site.enter("ops").await.unwrap();
+        assert_eq!(link_attribute(&mut client, site, "budget").await, "20000000");
+    }
+}
+
+#[tokio::test]
+async fn a_site_that_has_never_reached_its_hub_is_not_healthy() {
+    let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
+    fleet.start().await;
+    fleet.cut(0, 1);
+    fleet.pair(0, 1, "--rooms ops").await;
+    let ship = &fleet.sites[1];
+    ship.wait_for_finding("status", "cannot connect to its hub").await;
+    assert_eq!(ship.run("status").await.code, 1);
+    fleet.heal(0, 1);
+    ship.wait_until_shared().await;
+    ship.wait_for("status", "healthy").await;
+}
