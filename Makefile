@@ -187,9 +187,9 @@ bench-office: sites-bench-build ## Restart a node with PEOPLE web clients (10000
 bench-recovery: sites-bench-build ## Destroy and rebuild the hub of a standby and SHIPS ships (30); measure the failover, the losses and the bytes
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench recovery
 
-bench-link: sites-bench-build ## Measure bytes and delays over shaped links (as root; ONLY=link-urgent, for example, selects one)
-	@./tests/install-servers iproute2
-	$(OUT)/warren-bench $(or $(ONLY),link)
+bench-link: sites-bench-build ## Measure bytes and delays over shaped links (as root; ONLY=link-urgent, for example, selects one, and ONLY=peers compares with Synapse and ngIRCd)
+	@./tests/install-servers iproute2 libfaketime ngircd $(if $(filter peers,$(ONLY)),python3-venv)
+	$(if $(filter peers,$(ONLY)),SYNAPSE_PYTHON=$$(./tests/install-synapse) && export SYNAPSE_PYTHON &&) $(OUT)/warren-bench $(or $(ONLY),link)
 
 bench-uploads: deps sites-bench-build ## Measure a node's memory and chat's latency during 10 uploads of UPLOAD_MB megabytes (100), on both stores
 	$(OUT)/warren-bench uploads
@@ -201,7 +201,7 @@ bench-operator: cluster-tools ## Compare the operator's CPU time for ROOMS rooms
 sim-build:
 	$(CARGO) build $(FLAGS) --workspace --bin warren-sim
 
-sim: sim-build   ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
+sim: sim-build   ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=auto, slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
 	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery --reactions) $(if $(SIM_FILES),--files) $(if $(SIM_SWARM),--swarm) $(SIM_FLAGS)
 
 FUZZ_FLAGS = $(if $(filter dev,$(PROFILE)),--dev) --fuzz-dir tests/fuzz -s none

@@ -8,6 +8,7 @@ mod files;
 mod overtaking;
 mod page;
 mod paired;
+mod peers;
 mod reconnect;
 mod sites;
 mod users;
@@ -18,19 +19,37 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, anyhow};
 use warren_test_netns::{Shape, ShapedLink, Traffic};
 
+use self::paired::{HUB, SHIP, Setup};
 use self::sites::{Profile, Sites};
 use self::users::Text;
 use crate::{Bound, Limit};
 
-/// The name that selects all measurements.
-const ALL: &str = "link";
+const GROUPS: [&str; 2] = ["link", "link-auto"];
+/// The sites of all measurements would otherwise start at once, and compete for the CPU.
+const START_INTERVAL: Duration = Duration::from_secs(4);
 type Measurement = fn() -> Result<Vec<Bound>>;
-const MEASUREMENTS: [(&str, Measurement); 24] = [
-    ("link-auto", || Ok(auto::pairing_on_hf())),
-    ("link-auto", || Ok(auto::pairing_on_lossy_radio())),
-    ("link-auto", || Ok(auto::chat_beside_photograph())),
-    ("link-auto", || Ok(auto::fall_with_small_queue())),
-    ("link-auto", || Ok(auto::fall_with_large_queue())),
+/// A name also selects the measurements whose names continue it after a hyphen.
+const MEASUREMENTS: &[(&str, Measurement)] = &[
+    ("link-auto-pairing", || Ok(auto::pairing_on_hf())),
+    ("link-auto-pairing", || Ok(auto::pairing_on_hf_with_normal())),
+    ("link-auto-pairing", || Ok(auto::pairing_on_lossy_radio())),
+    ("link-auto-backlog", || Ok(auto::catch_up("Radio: seconds for 200 late messages, slowest run", Setup::Default))),
+    ("link-auto-backlog", || Ok(auto::catch_up("Radio, profile Normal: the same", Setup::Profile("normal")))),
+    ("link-auto-photograph", || Ok(auto::chat_beside_photograph())),
+    ("link-auto-fall", || {
+        Ok(auto::urgent_after_fall("Fall, hub's file, 8 KiB: seconds for urgent messages", HUB, 8 << 10, 60.0))
+    }),
+    ("link-auto-fall", || Ok(auto::urgent_after_fall("Fall, ship's file, 8 KiB: the same", SHIP, 8 << 10, 60.0))),
+    ("link-auto-fall", || Ok(auto::urgent_after_fall("Fall, hub's file, 64 KiB: the same", HUB, 64 << 10, 120.0))),
+    ("link-auto-fall", || Ok(auto::urgent_after_fall("Fall, ship's file, 64 KiB: the same", SHIP, 64 << 10, 120.0))),
+    ("link-auto-rise", || Ok(auto::file_after_rise())),
+    ("link-auto-address", || Ok(auto::urgent_after_new_address())),
+    ("link-auto-address", || Ok(auto::return_to_first_address())),
+    ("link-auto-idle", || Ok(auto::idle_bytes("Satellite: idle megabytes a day", Shape::SATELLITE, 0.3))),
+    ("link-auto-idle", || Ok(auto::idle_bytes("Fast: idle megabytes a day", Shape::FAST, 1.0))),
+    ("link-auto-message", peers::bytes_per_message),
+    ("link-auto-budget", auto::budget),
+    ("link-auto-changes", || Ok(auto::random_changes())),
     ("link-bytes", compact_bytes),
     ("link-bytes", xml_bytes),
     ("link-300", at_300_bits_per_second),
@@ -50,6 +69,7 @@ const MEASUREMENTS: [(&str, Measurement); 24] = [
     ("link-preview", files::preview),
     ("link-file", files::rate_and_delay),
     ("link-resume", files::through_outages),
+    ("peers", peers::compare),
 ];
 
 const USERS_PER_SITE: usize = 20;
@@ -59,18 +79,20 @@ const IDLE_MINUTES: u32 = 6;
 
 /// The names of these benchmarks on the command line.
 pub fn names() -> Vec<&'static str> {
-    let mut names: Vec<_> = [ALL].into_iter().chain(MEASUREMENTS.map(|(name, _)| name)).collect();
+    let mut names: Vec<_> = GROUPS.into_iter().chain(MEASUREMENTS.iter().map(|(name, _)| *name)).collect();
     names.dedup();
     names
 }
 
 /// Runs the measurements that `selected` names.
 pub fn bounds(selected: &[String]) -> Result<Vec<Bound>> {
-    let is_selected = |name: &str| selected.iter().any(|selected| selected == name || selected == ALL);
+    let is_selected =
+        |name: &str| selected.iter().any(|selected| format!("{name}-").starts_with(&format!("{selected}-")));
     let running: Vec<_> = MEASUREMENTS
-        .into_iter()
+        .iter()
         .filter(|(name, _)| is_selected(name))
-        .map(|(name, measure)| (name, thread::spawn(measure)))
+        .map(|(name, measure)| (*name, thread::spawn(*measure)))
+        .inspect(|_| sleep(START_INTERVAL))
         .collect();
     let mut bounds = Vec::new();
     for (label, thread) in running {

@@ -17,11 +17,11 @@ use warren_testkit::peers::Mode;
 
 use crate::{Bound, Limit};
 use chat::Chat;
-use fleet::{Fleet, HUB, NORMAL_SHIP, ROOMS, SLOW_SHIP};
+use fleet::{FAST_SHIP, Fleet, HUB, ROOMS, SLOW_SHIP};
 use uplink::Profile;
 
 const DEFAULT_SHIPS: u8 = 30;
-/// Each site writes in the hub's rooms at least once in this time, and those on `Normal` links in its first half.
+/// Each site writes in the hub's rooms at least once in this time, and those on fast links in its first half.
 const MAX_ROUND: Duration = Duration::from_mins(1);
 /// The duration of the undisturbed chat before the loss, and after the recovery.
 const STEADY_TIME: Duration = Duration::from_secs(30);
@@ -57,7 +57,7 @@ async fn measure(dir: &Path, ships: u8) -> Result<Vec<Bound>> {
 async fn lose_hub(fleet: &mut Fleet) -> Result<Vec<Bound>> {
     let mut chat = Chat::start(fleet).await?;
     chat.set_interval((MAX_ROUND / u32::try_from(fleet.sites.len())?).min(Duration::from_secs(1)));
-    chat.post_files(fleet, &[HUB, NORMAL_SHIP, SLOW_SHIP]).await?;
+    chat.post_files(fleet, &[HUB, FAST_SHIP, SLOW_SHIP]).await?;
     chat.talk_privately()?;
     chat.talk_for(STEADY_TIME).await?;
     wait_for_delivery(fleet, &mut chat).await.context("before the loss")?;
@@ -65,7 +65,7 @@ async fn lose_hub(fleet: &mut Fleet) -> Result<Vec<Bound>> {
 
     let lost_at = destroy_hub(fleet, &mut chat).await?;
     let mut bounds = measure_failover(fleet, &mut chat, lost_at).await?;
-    chat.post_files(fleet, &[NORMAL_SHIP, SLOW_SHIP]).await?;
+    chat.post_files(fleet, &[FAST_SHIP, SLOW_SHIP]).await?;
     chat.talk_privately()?;
     wait_for_delivery(fleet, &mut chat).await.context("through the standby")?;
 
@@ -117,9 +117,9 @@ async fn wait_for_delivery(fleet: &Fleet, chat: &mut Chat) -> Result<()> {
 /// Destroys the hub while a file and two messages are on their way to the slow ships. One message is by the hub's user.
 /// The other is from a ship, and has reached another ship but not the standby.
 async fn destroy_hub(fleet: &mut Fleet, chat: &mut Chat) -> Result<Instant> {
-    chat.post_files(fleet, &[NORMAL_SHIP]).await?;
-    let witness = NORMAL_SHIP + 2;
-    for author in [HUB, NORMAL_SHIP] {
+    chat.post_files(fleet, &[FAST_SHIP]).await?;
+    let witness = FAST_SHIP + 2;
+    for author in [HUB, FAST_SHIP] {
         let number = chat.say(author, 0)?;
         let deadline = Instant::now() + PHASE_TIMEOUT;
         while !chat.has_received(witness, number) {
@@ -166,7 +166,7 @@ async fn measure_failover(fleet: &Fleet, chat: &mut Chat, lost_at: Instant) -> R
         }
     };
     Ok(vec![
-        bound("seconds until the ships talk again, Normal", Profile::Normal, 90.0),
+        bound("seconds until the ships talk again, Auto", Profile::Auto, 90.0),
         bound("seconds until the ships talk again, Slow", Profile::Slow, 180.0),
     ])
 }

@@ -1,31 +1,30 @@
 //! A hub and a ship that are paired over a shaped link.
 
+mod site;
 mod user;
 
-use std::ffi::OsString;
-use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 use tokio::time::sleep;
-use warren_test_netns::{Host, Lan, Shape, ShapedLink};
-use warren_testkit::direct::files::{Response, request_at};
-use warren_testkit::direct::{Connector, PASSWORD};
-use warren_testkit::node::binary;
+use warren_test_netns::{Lan, Shape, ShapedLink};
+use warren_testkit::direct::PASSWORD;
+use warren_testkit::direct::files::request_at;
 use warren_testkit::peers::{Child, Dns};
 use warren_testkit::real::ntfy::{Ntfy, Subscriber};
 
+use self::site::{HTTP_PORT, Machine};
 pub use self::user::User;
-use crate::link::sites::{S2S_PORT, start_node};
-use crate::link::users::{CASTS, Cast};
+use crate::link::sites::S2S_PORT;
+use crate::link::users::CASTS;
 
 pub const HUB: usize = 0;
 pub const SHIP: usize = 1;
 pub const TIMEOUT: Duration = Duration::from_mins(10);
-const C2S_PORT: u16 = 5222;
-const HTTP_PORT: u16 = 5280;
+/// The accounts of each site, except with [`Setup::Paging`].
+pub const ACCOUNTS: usize = 5;
 const ROOM: &str = "ops";
 /// The web client's join, after which the room also notifies the user while absent.
 const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/>\
@@ -33,60 +32,26 @@ const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'><history maxstanza
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Setup {
-    /// As in the guide: the sites store files and are paired without a profile. The ship is behind a NAT.
+    /// As in the guide: the sites are paired without a profile. The ship is behind a NAT.
     Default,
+    /// The same, but the invitation names both addresses of the hub.
+    TwoAddresses,
+    /// The same as `Default`, but both clocks are ahead by this time.
+    ClocksAhead(Duration),
+    /// The same as `Default`, with this profile.
+    Profile(&'static str),
     /// The profile is `HF`, and the ship posts to a real ntfy server.
     Paging,
 }
 
-struct Site {
-    node: Child,
-    cast: &'static Cast,
-    host: Host,
-    dir: PathBuf,
-}
-
-impl Site {
-    async fn start(index: usize, host: Host, dir: &TempDir, dns: &Dns, manifests: &str) -> Result<Self> {
-        let cast = &CASTS[index];
-        let dir = dir.path().join(cast.home);
-        std::fs::create_dir_all(dir.join("manifests"))?;
-        std::fs::write(dir.join("manifests/site.yaml"), manifests)?;
-        let flags = [format!("--c2s={}:{C2S_PORT}", host.addr()), format!("--http={}:{HTTP_PORT}", host.addr())];
-        let node = start_node(&host, &dir, cast, dns.addr(), None, &flags.map(OsString::from)).await?;
-        Ok(Self { node, cast, host, dir })
-    }
-
-    fn addr(&self, port: u16) -> SocketAddr {
-        (self.host.addr(), port).into()
-    }
-
-    async fn command(&self, args: &[&str]) -> Result<String> {
-        let mut command = self.host.command(binary()?);
-        command.args(args).arg(format!("--store=sqlite:{}", self.dir.join("rooms.sqlite").display()));
-        let output = tokio::task::spawn_blocking(move || command.output()).await??;
-        ensure!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), self.node.report());
-        Ok(String::from_utf8(output.stdout)?)
-    }
-
-    /// Sends a browser's request, as the site's reverse proxy would.
-    async fn request(&self, method: &str, path: &str, cookie: &str, form: &str) -> Result<Response> {
-        let origin = format!("https://{}", self.cast.home);
-        let headers = [("Origin", &*origin), ("Cookie", cookie), ("Content-Type", "application/x-www-form-urlencoded")];
-        let url = format!("{origin}{path}");
-        let response = request_at(self.addr(HTTP_PORT), method, &url, &headers, form.as_bytes()).await?;
-        ensure!(response.status < 400, "{method} {path} failed: {}", response.text());
-        Ok(response)
-    }
-}
-
 pub struct Pair {
-    sites: [Site; 2],
+    nodes: [Child; 2],
+    sites: [Machine; 2],
     pub link: ShapedLink,
     /// The start of `peer join`.
     pub joined_at: Instant,
     ntfy: Option<Ntfy>,
-    _dns: Dns,
+    dns: Dns,
     _dir: TempDir,
 }
 
@@ -97,19 +62,51 @@ impl Pair {
         let lan = Lan::new()?;
         let dns = Dns::start_at(lan.addr()).await?;
         let ntfy = if setup == Setup::Paging { Some(Ntfy::start_at(lan.addr()).await?) } else { None };
-        let hub = Site::start(HUB, lan.add_host()?, &dir, &dns, &manifests(HUB, setup, None)).await?;
-        let ship = Site::start(SHIP, lan.add_host()?, &dir, &dns, &manifests(SHIP, setup, ntfy.as_ref())).await?;
+        let accounts = if setup == Setup::Paging { CASTS[HUB].nicks.len() } else { ACCOUNTS };
+        let mut hub = Machine::init(&CASTS[HUB], lan.add_host()?, dir.path(), accounts, &["--rooms", ROOM]).await?;
+        let mut ship = Machine::init(&CASTS[SHIP], lan.add_host()?, dir.path(), accounts, &[]).await?;
         let link = ShapedLink::new([&hub.host, &ship.host], shape)?;
-        let address = format!("--address={}:{S2S_PORT}", link.addr(HUB));
-        let mut invite = vec!["peer", "invite", ship.cast.home, &address, "--all-rooms"];
+        let mut flags = vec![format!("--address={}:{S2S_PORT}", link.addr(HUB))];
         match setup {
-            Setup::Default => _ = link.change_public_addr(),
-            Setup::Paging => invite.push("--profile=hf"),
+            Setup::Default => {}
+            Setup::TwoAddresses => flags.push(format!("--address={}:{S2S_PORT}", link.second_addr())),
+            Setup::ClocksAhead(offset) => {
+                [&mut hub, &mut ship].into_iter().try_for_each(|site| advance_clock(site, offset))?;
+            }
+            Setup::Profile(name) => flags.push(format!("--profile={name}")),
+            Setup::Paging => flags.push("--profile=hf".to_owned()),
         }
-        let code = hub.command(&invite).await?;
+        match &ntfy {
+            Some(ntfy) => {
+                ship.edit("warren.yaml", "{webPush: true}", &format!("{{ntfy: {{url: '{}'}}}}", ntfy.url()))?;
+            }
+            None => _ = link.change_public_addr(),
+        }
+        let nodes = [hub.serve(dns.addr()).await?, ship.serve(dns.addr()).await?];
+        let invite =
+            ["peer", "invite", ship.cast.home, "--all-rooms"].into_iter().chain(flags.iter().map(String::as_str));
+        let code = hub.command(&invite.collect::<Vec<_>>()).await?;
         let joined_at = Instant::now();
         ship.command(&["peer", "join", code.trim()]).await?;
-        Ok(Self { sites: [hub, ship], link, joined_at, ntfy, _dns: dns, _dir: dir })
+        Ok(Self { nodes, sites: [hub, ship], link, joined_at, ntfy, dns, _dir: dir })
+    }
+
+    pub async fn restart(&mut self, site: usize) -> Result<()> {
+        self.sites[site].restart(&mut self.nodes[site], self.dns.addr()).await
+    }
+
+    /// Sets `dailyBudgetBytes` in the ship's FederationPeer.
+    pub async fn set_budget(&self, size: &str) -> Result<()> {
+        let ship = &self.sites[SHIP];
+        ship.edit("peer-hub.yaml", "\nspec:\n", &format!("\nspec:\n  dailyBudgetBytes: {size}\n"))?;
+        ship.command(&["reload"]).await.map(drop)
+    }
+
+    /// The field `link` of the site's only peer in `status`.
+    pub async fn link_status(&self, site: usize) -> Result<serde_json::Value> {
+        let status: serde_json::Value =
+            serde_json::from_str(&self.sites[site].command(&["status", "-o", "json"]).await?)?;
+        Ok(status["peers"][0]["link"].clone())
     }
 
     /// Turns ntfy on at a user's account page, and subscribes to the topic that it shows.
@@ -140,8 +137,7 @@ impl Pair {
         let site = &self.sites[site];
         let nick = site.cast.nicks[user];
         let room = format!("{ROOM}@rooms.{}", site.cast.home);
-        let connector = Connector::plain(site.addr(C2S_PORT), site.cast.home);
-        let mut client = connector.login(&nick.to_lowercase(), PASSWORD).await?;
+        let mut client = site.login(user).await?;
         let start = Instant::now();
         let query = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
         while client.iq("get", Some(&room), query).await?.attr("type") != Some("result") {
@@ -165,73 +161,72 @@ impl Pair {
         Ok(users)
     }
 
-    /// Has the hub's user post a file, and the ship's user request its original. Returns the file's path on the ship.
-    pub async fn request_file(&self, users: &mut [User; 2], name: &str, content: &[u8]) -> Result<String> {
-        let hub = &self.sites[HUB];
-        let connector = Connector::plain(hub.addr(C2S_PORT), hub.cast.home);
-        let mut uploader = connector.login(&hub.cast.nicks[0].to_lowercase(), PASSWORD).await?;
-        let slot = uploader.request_slot(name, content.len()).await?;
-        let response = request_at(hub.addr(HTTP_PORT), "PUT", &slot.put, &[], content).await?;
+    /// Has a user of `site` post a file. Returns the message's id, and the file's path, which is the same on both sites.
+    pub async fn post_file(
+        &self,
+        site: usize,
+        user: &mut User,
+        name: &str,
+        content: &[u8],
+    ) -> Result<(String, String)> {
+        let site = &self.sites[site];
+        let slot = site.login(0).await?.request_slot(name, content.len()).await?;
+        let response = request_at(site.addr(HTTP_PORT), "PUT", &slot.put, &[], content).await?;
         ensure!(response.status == 201, "the upload failed: {}", response.text());
         let url = slot.get;
-        let id = users[HUB].post(&format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")).await?;
-        users[SHIP].wait_for_id(&id).await?;
-        let path = url.strip_prefix(&format!("https://{}", hub.cast.home)).context("the file is on another host")?;
-        self.sites[SHIP].request("POST", path, "", "").await?;
-        Ok(path.to_owned())
+        let id = user.post(&format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")).await?;
+        let path = url.strip_prefix(&format!("https://{}", site.cast.home)).context("the file is on another host")?;
+        Ok((id, path.to_owned()))
     }
 
-    /// Returns how much of a file's original the ship has.
-    pub async fn received_bytes(&self, path: &str) -> Result<u64> {
-        let status = self.sites[SHIP].request("GET", &format!("{path}?status"), "", "").await?.json()?;
+    /// Posts a file on the site `from`, and has the other site's user request its original. Returns the file's path.
+    pub async fn request_file(&self, from: usize, users: &mut [User; 2], name: &str, content: &[u8]) -> Result<String> {
+        let (id, path) = self.post_file(from, &mut users[from], name, content).await?;
+        users[1 - from].wait_for_id(&id).await?;
+        self.request_original(1 - from, &path).await?;
+        Ok(path)
+    }
+
+    /// Has no effect while the site fetches another version of the file.
+    pub async fn request_original(&self, site: usize, path: &str) -> Result<()> {
+        self.sites[site].request("POST", path, "", "").await.map(drop)
+    }
+
+    /// Returns how much of a file's original the site has.
+    pub async fn received_bytes(&self, site: usize, path: &str) -> Result<u64> {
+        let status = self.sites[site].request("GET", &format!("{path}?status"), "", "").await?.json()?;
         Ok(status["variants"]["original"]["received"].as_u64().unwrap_or(0))
     }
 
+    /// Waits until the site has the whole file, and checks its content.
+    pub async fn wait_for_file(&self, site: usize, path: &str, content: &[u8]) -> Result<()> {
+        let start = Instant::now();
+        while let received = self.received_bytes(site, path).await?
+            && received < u64::try_from(content.len())?
+        {
+            ensure!(start.elapsed() < TIMEOUT, "only {received} of {} bytes have arrived", content.len());
+            sleep(Duration::from_millis(500)).await;
+        }
+        ensure!(self.sites[site].request("GET", path, "", "").await?.body == content, "the copy of {path} differs");
+        Ok(())
+    }
+
+    pub fn has_logged(&self, site: usize, text: &str) -> bool {
+        self.nodes[site].line_with(text).is_some()
+    }
+
     pub fn report(&self) -> String {
-        self.sites.iter().map(|site| site.node.report()).collect()
+        self.nodes.iter().map(Child::report).collect()
     }
 }
 
-/// The settings of `init`, with rate limits that let a user post a backlog at once.
-fn manifests(site: usize, setup: Setup, ntfy: Option<&Ntfy>) -> String {
-    let Cast { home, nicks, .. } = &CASTS[site];
-    let accounts = nicks.map(|nick| format!("{}:{PASSWORD}", nick.to_lowercase())).join("\n");
-    let rest = if site == HUB {
-        format!(
-            "---
-apiVersion: warren.chat/v1alpha1
-kind: FederatedRoom
-metadata: {{name: {ROOM}}}
-spec: {{serviceRef: {{name: chat}}, config: {{anonymity: NonAnonymous}}, federation: {{jidExposure: Real}}}}"
-        )
-    } else {
-        ntfy.map(|ntfy| format!("    notifications: {{ntfy: {{url: '{}'}}}}", ntfy.url())).unwrap_or_default()
-    };
-    let files = if setup == Setup::Default { "files: {enabled: true, maxFileBytes: 100Mi}" } else { "" };
-    format!(
-        "apiVersion: v1
-kind: Secret
-metadata: {{name: crew}}
-stringData: {{crew: {accounts:?}}}
----
-apiVersion: warren.chat/v1alpha1
-kind: MucService
-metadata: {{name: chat}}
-spec:
-  domain: rooms.{home}
-  homeDomains: [{home}]
-  archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
-  transport: {{s2s: {{}}}}
-  {files}
-  limits: {{messagesPerSecond: 10000, stanzasPerSecond: 10000, bytesPerSecond: 4000000, sentBytesPerSecond: 100000000}}
-  clients:
-    domain: {home}
-    publicUrl: https://{home}
-    requireTls: false
-    listAccounts: true
-    accountsSecretRef: {{name: crew, key: crew}}
-    limits: {{inputBytesPerSecond: 4000000}}
-{rest}
-"
-    )
+fn advance_clock(site: &mut Machine, offset: Duration) -> Result<()> {
+    let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
+    ensure!(Path::new(&library).is_file(), "{library} is missing: install the package libfaketime");
+    site.env = vec![
+        ("LD_PRELOAD", library.into()),
+        ("FAKETIME", format!("+{}", offset.as_secs()).into()),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1".into()),
+    ];
+    Ok(())
 }

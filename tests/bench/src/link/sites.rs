@@ -13,6 +13,7 @@ use tempfile::TempDir;
 use tokio::runtime::Runtime;
 use warren_test_netns::{Host, Lan, Shape, ShapedLink};
 use warren_testkit::node::{get, program, s2s_args};
+use warren_testkit::peers::child::Program;
 use warren_testkit::peers::{Ca, Child, Dns};
 
 use super::users::{CASTS, Cast, Text};
@@ -339,16 +340,26 @@ pub async fn start_node(
     ca: Option<&Ca>,
     flags: &[OsString],
 ) -> Result<Child> {
-    let admin: SocketAddr = (host.addr(), ADMIN_PORT).into();
     let store = format!("sqlite:{}", dir.join("rooms.sqlite").display());
-    let mut node = program("muc-node", ["serve", "--store", &store, "--admin", &admin.to_string(), "--manifests"])?;
+    let mut node = program("muc-node", ["serve", "--store", &store, "--manifests"])?;
     node.args.push(dir.join("manifests").into());
     node.args.extend(s2s_args((Ipv4Addr::UNSPECIFIED, S2S_PORT).into(), dns, ca, cast.service)?);
     node.args.extend_from_slice(flags);
+    serve_on(host, node).await
+}
+
+/// Starts a program in the network namespace of `host`.
+pub fn start_on(host: &Host, mut program: Program) -> Result<Child> {
     let (nsenter, args) = host.command_prefix();
-    node.args.splice(..0, args.into_iter().chain([node.name.into()]));
-    (node.name, node.packages) = (nsenter, "util-linux");
-    let mut node = Child::start(node)?;
+    program.args.splice(..0, args.into_iter().chain([program.name.into()]));
+    Child::start(Program { name: nsenter, packages: "util-linux", ..program })
+}
+
+/// Runs a `muc-node serve` on `host`, and waits until it is ready.
+pub async fn serve_on(host: &Host, mut node: Program) -> Result<Child> {
+    let admin: SocketAddr = (host.addr(), ADMIN_PORT).into();
+    node.args.push(format!("--admin={admin}").into());
+    let mut node = start_on(host, node)?;
     let deadline = Instant::now() + LOCAL_TIMEOUT;
     while !matches!(get(admin, "/ready").await, Ok((200, _))) {
         ensure!(node.is_alive() && Instant::now() < deadline, "the node did not become ready\n{}", node.report());

@@ -18,7 +18,7 @@ pub const ROOMS: [&str; 3] = ["bridge", "weather", "officers"];
 // Indices of `Fleet::sites`. The profiles of the further ships alternate too.
 pub const HUB: usize = 0;
 pub const STANDBY: usize = 1;
-pub const NORMAL_SHIP: usize = 2;
+pub const FAST_SHIP: usize = 2;
 pub const SLOW_SHIP: usize = 3;
 /// A real hub has a machine of its own. Here, it would otherwise get no more CPU time than each of its ships.
 const SHIP_NICENESS: u8 = 15;
@@ -67,11 +67,11 @@ impl Fleet {
     }
 
     pub fn ships(&self) -> Range<usize> {
-        NORMAL_SHIP..self.sites.len()
+        FAST_SHIP..self.sites.len()
     }
 
     pub fn uplink(&self, ship: usize) -> &Uplink {
-        &self.uplinks[ship - NORMAL_SHIP]
+        &self.uplinks[ship - FAST_SHIP]
     }
 
     pub fn link_bytes(&self) -> Vec<u64> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::Result;
 use tokio::time::{Instant, sleep};
 
-use super::fleet::{Fleet, NORMAL_SHIP, SLOW_SHIP};
+use super::fleet::{FAST_SHIP, Fleet, SLOW_SHIP};
 use crate::{Bound, Limit};
 
 /// Covers the first reports, which wait for `timers.retry`.
@@ -15,13 +15,12 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
 /// A TLS record with a keepalive or its acknowledgement. Any stanza makes it longer.
 const KEEPALIVE_BYTES: u64 = 23;
 
-/// Watches the links of a fleet without users. A `Normal` link also carries pings, which an observer cannot tell from
-/// other stanzas, so only its total is reported.
+/// Watches the links of a fleet without users. An `Auto` link also carries probes, so only its total is reported.
 pub async fn bounds(fleet: &Fleet) -> Result<[Bound; 3]> {
     sleep(SETTLE_TIME).await;
-    let normal = fleet.uplink(NORMAL_SHIP);
+    let fast = fleet.uplink(FAST_SHIP);
     let slow = fleet.uplink(SLOW_SHIP);
-    let normal_before = normal.bytes();
+    let fast_before = fast.bytes();
     let slow_before = slow.bytes();
     let mut other_bytes = 0;
     let mut last = slow.bytes_each_way();
@@ -40,6 +39,6 @@ pub async fn bounds(fleet: &Fleet) -> Result<[Bound; 3]> {
     Ok([
         per_day("kilobytes per idle day beyond keepalives, Slow", other_bytes, Limit::AtMost(1.0))?,
         per_day("kilobytes per idle day in all, Slow", slow.bytes() - slow_before, Limit::Informational)?,
-        per_day("kilobytes per idle day in all, Normal", normal.bytes() - normal_before, Limit::Informational)?,
+        per_day("kilobytes per idle day in all, Auto", fast.bytes() - fast_before, Limit::Informational)?,
     ])
 }

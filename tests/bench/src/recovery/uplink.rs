@@ -12,21 +12,22 @@ const SLOW_BYTES_PER_SECOND: u32 = 9600 / 8;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Profile {
-    Normal,
+    /// On a fast bearer.
+    Auto,
     Slow,
 }
 
 impl Profile {
     pub fn flag(self) -> &'static str {
         match self {
-            Self::Normal => "--profile=normal",
+            Self::Auto => "--profile=auto",
             Self::Slow => "--profile=slow",
         }
     }
 
     fn latency(self) -> Duration {
         Duration::from_millis(match self {
-            Self::Normal => 25,
+            Self::Auto => 25,
             Self::Slow => 300,
         })
     }
@@ -40,9 +41,9 @@ pub struct Uplink {
 }
 
 impl Uplink {
-    /// Starts the link of the ship with this number. Odd numbers get the profile `Normal`.
+    /// Starts the link of the ship with this number. Odd numbers get the profile `Auto`.
     pub async fn start(number: u8, hub: SocketAddr, standby: SocketAddr) -> Result<Self> {
-        let profile = if number % 2 == 1 { Profile::Normal } else { Profile::Slow };
+        let profile = if number % 2 == 1 { Profile::Auto } else { Profile::Slow };
         let to_hub = Proxy::start(hub)?;
         let to_standby = Proxy::start_at(Port::reserve_addr(([127, 0, 1, number], standby.port()).into())?, standby)?;
         let dns = Dns::start().await?;

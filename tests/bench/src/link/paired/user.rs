@@ -65,16 +65,18 @@ impl User {
         self.post(&format!("<body>{text}</body>{URGENT_HEADER}")).await
     }
 
-    pub async fn post_backlog(&mut self, count: usize) -> Result<()> {
+    /// Returns the stanza id of the last message.
+    pub async fn post_backlog(&mut self, count: usize) -> Result<String> {
+        let mut last = String::new();
         for (text, remaining) in SENTENCES.iter().cycle().zip((0..count).rev()) {
             let body = format!("<body>{text}</body>");
             if remaining % MESSAGES_PER_BURST == 0 {
-                self.post(&body).await?;
+                last = self.post(&body).await?;
             } else {
                 self.send(&body)?;
             }
         }
-        Ok(())
+        Ok(last)
     }
 
     pub fn acknowledge(&mut self, id: &str) -> Result<()> {
@@ -88,6 +90,11 @@ impl User {
 
     pub async fn wait_for_acknowledgement(&mut self, id: &str, from: &Self) -> Result<()> {
         self.wait("an acknowledgement", |message| message.reacts_to == id && message.nick == from.nick).await.map(drop)
+    }
+
+    /// How often the message with this stanza id has arrived.
+    pub fn copies_of(&self, id: &str) -> usize {
+        self.received.borrow().iter().filter(|message| message.stanza_id == id).count()
     }
 
     /// Counts the received messages of `author` that are not urgent.
