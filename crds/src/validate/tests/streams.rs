@@ -159,7 +159,7 @@ fn backlog_limits_have_defaults_and_bounds() {
 }
 
 /// Validates a peer of a service in S2S mode. Returns its configuration, or the field and the text of its problem.
-fn s2s_peer(fields: &Value) -> Result<warren_model::PeerConfig, String> {
+fn s2s_peer(fields: &Value) -> Result<PeerConfig, String> {
     let mut declared = site(minimal_room());
     declared.services[0].spec.transport = serde_json::from_value(json!({"s2s": {}})).unwrap();
     let mut spec = json!({"domain": "talk.denmark.lit", "vouch": {"any": true}});

@@ -27,7 +27,7 @@ async fn pairing_writes_auto_and_both_sites_describe_the_link() {
     for (site, check) in [(hub, "peer check ship.lit"), (ship, "peer check hub")] {
         site.wait_for(check, "fast, at least").await;
         assert!(site.wait_for("status", "fast, at least").await.contains(" today"));
-        let mut client = site.enter("ops").await.unwrap();
+        let mut client = site.login("alice").await.unwrap();
         assert_eq!(link_attribute(&mut client, site, "speed").await, "fast");
     }
 }
@@ -42,7 +42,7 @@ async fn a_budget_of_one_site_applies_on_both_and_a_tiny_one_is_refused() {
     ship.ok("reload").await;
     for site in [ship, hub] {
         site.wait_for("status", "of 20 MB today").await;
-        let mut client = site.enter("ops").await.unwrap();
+        let mut client = site.login("alice").await.unwrap();
         assert_eq!(link_attribute(&mut client, site, "budget").await, "20000000");
     }
 }

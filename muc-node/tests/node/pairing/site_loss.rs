@@ -25,7 +25,12 @@ fn commands(text: &str) -> Vec<String> {
 async fn follow(site: &Site, text: &str) {
     let block = block(text).replace(DOMAINS[HUB], site.domain);
     let (command, output) = block.strip_prefix("$ muc-node ").unwrap().split_once('\n').unwrap();
-    site.wait_until(command, |printed| printed == output).await;
+    site.wait_until(command, |printed| without_measurements(printed).eq(without_measurements(output))).await;
+}
+
+/// A link's rate and bytes differ from run to run.
+fn without_measurements(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().map(|line| line.split_once(" (fast, ").map_or(line, |(start, _)| start))
 }
 
 /// Puts the saved identity among the manifests, and refers to it.

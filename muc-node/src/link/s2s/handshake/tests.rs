@@ -101,6 +101,7 @@ impl Service {
         let (mut shared, shutdown) = fixture::shared(([127, 0, 0, 1], 0).into());
         shared.policy.denied_networks =
             denied.map(|ranges| ranges.iter().map(|range| range.parse().unwrap()).collect());
+        shared.traffic.set_peers(&site);
         shared.peers = Peers::new(Arc::new(site)).1;
         Self { shared, _shutdown: shutdown }
     }

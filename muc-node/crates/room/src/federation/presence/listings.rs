@@ -187,7 +187,10 @@ impl PresenceSender<'_> {
         // The full archive must not reveal the room's readers from before the peer's admission.
         let precedes_peer = lineage.admission(peer).is_some_and(|admission| row.seq <= admission.head)
             && lineage.past_admissions(peer).is_empty();
-        let is_withheld = precedes_peer || unlisting == Unlisting::Silent && self.room.federation.summarises_for(peer);
+        // With `Auto`, the peer may have had full presence until its latest join.
+        let is_auto = self.room.info.site().peers.get(peer.domain().as_str()).is_some_and(|it| it.auto.is_some());
+        let has_only_summary = self.room.federation.summarises_for(peer) && !is_auto;
+        let is_withheld = precedes_peer || unlisting == Unlisting::Silent && has_only_summary;
         // In a catch-up, the user may have returned since, and the occupant list has preceded this entry.
         if is_withheld || !self.room.federation.is_warren(peer) || self.share_listing(peer, user, &row.nick) {
             return;

@@ -179,7 +179,7 @@ async fn large_stanzas_cross_in_both_directions_at_75_bits_per_second() {
     sleep(Duration::from_mins(10)).await;
     let report = dialler.traffic().take_report(true);
     assert!(report.moved && report.receiving && report.pending_bytes > 0, "{report:?}");
-    assert!(dialler.events.is_empty(), "further output must stay in egress");
+    assert!(timeout(Duration::ZERO, dialler.next_event()).await.is_err(), "further output must stay in egress");
     let (there, back) = tokio::join!(acceptor.receive(1), dialler.receive(1));
     assert!(there.contains(&body) && back.contains(&body));
     assert!(start.elapsed() > Duration::from_mins(15));
