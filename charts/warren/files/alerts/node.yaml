@@ -259,6 +259,20 @@ groups:
     annotations:
       summary: This site or a federated one lacks messages of a shared room.
       runbook_url: docs/troubleshooting.md#messagesmissing
+  - alert: WarrenLinkProfileMismatch
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="LinkProfileMismatch"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The profile of a link does not fit its measured rate.
+      runbook_url: docs/troubleshooting.md#linkprofilemismatch
+  - alert: WarrenLinkBudgetSpent
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="LinkBudgetSpent"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A link has used its daily budget, so files wait.
+      runbook_url: docs/troubleshooting.md#linkbudgetspent
   - alert: WarrenPeerLagging
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PeerLagging"}) > 0
     for: 5m
