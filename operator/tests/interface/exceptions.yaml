@@ -138,3 +138,9 @@
   reason: An entry of vouch.domains may be a suffix. The new pattern matches everything that the old one did.
   changes:
   - '*: pattern ^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$ -> ^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$'
+
+- releases: [f0494a09, 0ec4aad4]
+  reason: The new default behaves as the old one on a fast link. With the old one, sites on a slow link never connected.
+  changes:
+  - 'kubectl-warren.peer.invite.--profile: default normal -> auto'
+  - 'muc-node.peer.invite.--profile: default normal -> auto'
