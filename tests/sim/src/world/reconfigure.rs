@@ -54,7 +54,11 @@ impl World {
                 for object in &objects {
                     let is_current_in = |used: &Site| match &object.body {
                         Body::Service(service) => used.retention == Some(service.retention),
-                        Body::Peer(peer) => used.peers.get(&peer.domain) == Some(peer),
+                        Body::Peer(peer) => used.peers.get(&peer.domain).is_some_and(|used| {
+                            let mut on_fast_bearer = peer.clone();
+                            on_fast_bearer.adapt_to_fast_bearer();
+                            used == peer || *used == on_fast_bearer
+                        }),
                         Body::Room { config, .. } => {
                             hosted.is_none_or(|room| room.config().retention == config.retention)
                         }
