@@ -136,7 +136,10 @@ impl Flow {
 
     /// Records that chunk data has arrived.
     pub fn on_data(&mut self, bytes: usize, now: Duration) {
-        self.window.record_arrival(now);
+        // On HF, the window needs every sample that it can get.
+        if self.sends_probes {
+            self.window.record_arrival(now);
+        }
         if self.window.waiting_since().is_some() {
             self.inbound_bytes = self.inbound_bytes.saturating_add(bytes);
         }
