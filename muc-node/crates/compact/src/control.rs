@@ -41,7 +41,7 @@ pub struct LinkState {
 pub struct Budget {
     /// The whole budget.
     pub bytes: u64,
-    /// What is left of it today.
+    /// The bytes that remain today.
     pub remaining_bytes: u64,
 }
 

@@ -136,7 +136,7 @@ impl Flow {
 
     /// Records that chunk data has arrived.
     pub fn on_data(&mut self, bytes: usize, now: Duration) {
-        // On HF, the window needs every sample that it can get.
+        // A fixed profile sends no probes, so only these requests measure its round trip.
         if self.sends_probes {
             self.window.record_arrival(now);
         }

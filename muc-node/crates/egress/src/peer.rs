@@ -3,7 +3,7 @@
 //! A peer on an ordinary link is pinged often during an outage, so that the rooms catch up as soon as it returns. On a
 //! slow link, a ping is expensive and its response may wait behind other output. Timeouts there count from the last
 //! progress that the transport has reported. So do those on any compact connection, whose bearer may be slower than its
-//! profile says. Such a connection has its own keepalive, and needs no pings.
+//! profile assumes. Such a connection sends keepalives, so it needs no pings.
 
 use std::time::Duration;
 

@@ -127,7 +127,7 @@ pub fn urgent_after_fall(label: &'static str, from: usize, queue_bytes: usize, l
     })
 }
 
-/// Nobody requests the file.
+/// The ship must fetch the file without a request from a user.
 pub fn file_after_rise() -> Vec<Bound> {
     let content = noise(LARGE_FILE_BYTES, 2);
     median("Rise from radio to fast: seconds for a file of 20 MB", 60.0, Setup::Default, Shape::RADIO, async |pair| {

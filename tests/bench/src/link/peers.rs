@@ -147,7 +147,7 @@ async fn converse(chat: &mut impl Chat) -> Result<Conversation> {
     Ok(Conversation { first_message_bytes, bytes_per_message, median_delay: delays[delays.len() / 2] })
 }
 
-/// Describes what has arrived after the outage.
+/// Returns how many of the messages sent during an outage arrive afterwards, and how soon.
 async fn outlast_outage(chat: &mut impl Chat) -> Result<String> {
     chat.link().cut();
     let start = Instant::now();

@@ -43,7 +43,7 @@ impl Classifier {
             return;
         };
         let inbound = inbound.unwrap_or(outbound);
-        // Of two slow rates, an exact one says more than a lower bound.
+        // If both rates are slow, prefer an exact one to a lower bound.
         let slower = min_by_key(inbound, outbound, |rate| {
             (rate.is_fast(), rate.is_lower_bound && !rate.is_fast(), rate.bytes_per_second)
         });

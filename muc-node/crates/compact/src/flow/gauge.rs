@@ -172,7 +172,8 @@ impl Gauge {
         if let Step::Probe { bytes, .. } = self.step { bytes } else { 0 }
     }
 
-    /// Checks this direction if the peer has found a different bearer. An idle acceptor has no samples of its own.
+    /// Checks this direction if the peer has found a different bearer.
+    /// An idle acceptor sends no requests, so it has no samples.
     pub fn compare(&mut self, peer: Measurement, now: Duration) {
         let Some(own) = self.round_trip.filter(|_| self.step == Step::Idle) else { return };
         if is_much_shorter(peer.round_trip, own) || is_much_longer(peer.round_trip, own) {

@@ -240,7 +240,7 @@ impl Window {
     fn drop_unused_space(&mut self) {
         let max = self.requested + self.unrequested + UNUSED_SEGMENTS * self.min_chunk_bytes;
         if self.size > max {
-            // This says nothing about the bearer, so it must not start a drain.
+            // Unused space does not indicate a slower bearer, so it must not start a drain.
             self.peak_size = self.peak_size.saturating_mul(max) / self.size;
             self.size = max;
         }

@@ -26,7 +26,7 @@ use crate::link::s2s::traffic::CompactProgress;
 use crate::link::s2s::tuning::Tuning;
 use crate::link::s2s::{Inbound, MAX_BATCH_STANZAS, Shared, StreamEvent};
 
-/// The acceptor's keepalive interval, relative to the dialler's. It then needs no request of its own while those arrive.
+/// The acceptor's keepalive interval, relative to the dialler's. It sends none while the dialler's arrive.
 const ACCEPTOR_KEEPALIVE_PERCENT: u32 = 170;
 /// While back-pressure stops this side from reading, heartbeats show the peer that the link works. Their interval is two
 /// round trips within these limits, so that the peer does not take the delay for a slower bearer.

@@ -145,7 +145,7 @@ pub struct Model {
     pub now: Duration,
     /// When the handshake ends, while there is no connection.
     connects_at: Option<Duration>,
-    /// `None` if nobody writes.
+    /// When both sites send their next chat message. `None` disables chat.
     pub next_message: Option<Duration>,
     pub resets: usize,
     pub ip_bytes: usize,
