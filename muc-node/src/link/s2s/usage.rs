@@ -93,15 +93,21 @@ impl UsageWriter {
         let mut worker = Worker { url: url.clone(), store: None, traffic, _events: events };
         let run = move || {
             let mut written_at = Instant::now();
+            let mut is_failing = false;
             loop {
                 let is_last = wakeups.recv_timeout(POLL_INTERVAL) == Err(RecvTimeoutError::Disconnected);
                 let takes_all = is_last || written_at.elapsed() >= WRITE_INTERVAL;
                 if takes_all {
                     written_at = Instant::now();
                 }
-                // The status reports an outage of the store.
-                if let Err(error) = worker.write(takes_all) {
-                    tracing::debug!(%error, "cannot store the traffic of the links");
+                let error = worker.write(takes_all).err();
+                if !std::mem::replace(&mut is_failing, error.is_some())
+                    && let Some(error) = error
+                {
+                    tracing::warn!(
+                        %error,
+                        "cannot store the links' daily traffic; files on a link with a budget may wait until the store works"
+                    );
                 }
                 if is_last {
                     break;

@@ -212,6 +212,31 @@ fn summary_carries_nothing_for_a_silent_visit_and_lists_an_author() {
 }
 
 #[test]
+fn ship_that_returns_with_a_summary_learns_the_end_of_a_listing_from_full_presence() {
+    for (leaves_during_outage, hub_restarts) in [(true, false), (true, true), (false, false), (false, true)] {
+        let sites = &mut chain();
+        open_tab(sites);
+        close_tab(sites);
+        set_ship_link(sites, PathState::Down);
+        if leaves_during_outage {
+            leave_room(sites);
+        }
+        if hub_restarts {
+            sites.rooms[HUB].restart();
+        }
+        let summarising = Arc::new(site_with(SHIP, |peer| {
+            peer.flavour = FlavourHint::Warren;
+            peer.presence_summary = true;
+        }));
+        sites.act(SHIP, |room| room.handle(Input::Site(summarising)));
+        set_ship_link(sites, PathState::Up);
+        sites.wait(120);
+        leave_room(sites);
+        assert_eq!(shown(sites), [""; 3], "{leaves_during_outage} {hub_restarts}");
+    }
+}
+
+#[test]
 fn ordinary_client_is_not_listed_and_its_presence_is_no_shorter() {
     let sites = &mut chain();
     configure(sites, SHORE, |config| config.anonymity = Anonymity::NonAnonymous);

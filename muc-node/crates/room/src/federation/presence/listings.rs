@@ -101,7 +101,7 @@ impl Listings {
         self.is_reviewed = false;
     }
 
-    /// Must be called when a peer changes from full to summarised presence.
+    /// Must be called when a peer that may have had full presence gets a summary.
     pub(super) fn introduce_all(&mut self, outbox: &mut Outbox) {
         for (user, listing) in self.users.iter_mut().filter(|(_, listing)| !listing.is_introduced) {
             listing.is_introduced = true;
@@ -187,10 +187,8 @@ impl PresenceSender<'_> {
         // The full archive must not reveal the room's readers from before the peer's admission.
         let precedes_peer = lineage.admission(peer).is_some_and(|admission| row.seq <= admission.head)
             && lineage.past_admissions(peer).is_empty();
-        // With `Auto`, the peer may have had full presence until its latest join.
-        let is_auto = self.room.info.site().peers.get(peer.domain().as_str()).is_some_and(|it| it.auto.is_some());
-        let has_only_summary = self.room.federation.summarises_for(peer) && !is_auto;
-        let is_withheld = precedes_peer || unlisting == Unlisting::Silent && has_only_summary;
+        let is_unknown = unlisting == Unlisting::Silent && self.room.federation.summarised_at(peer, row.seq);
+        let is_withheld = precedes_peer || is_unknown;
         // In a catch-up, the user may have returned since, and the occupant list has preceded this entry.
         if is_withheld || !self.room.federation.is_warren(peer) || self.share_listing(peer, user, &row.nick) {
             return;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use warren_federation::{Announcement, Event, Site, SummaryOffer, wire};
 use warren_model::conversation::is_conversation;
-use warren_model::{Direction, PeeringState};
+use warren_model::{Direction, PeeringState, Seq};
 use warren_xmpp::Content;
 
 use super::{Presence, PresenceSender};
@@ -38,6 +38,9 @@ pub(in crate::federation) struct Summary {
     /// Upstream side: the users whom the peer lists, or `None` if it lists all. A hub has one such set for each site
     /// and room, so the sets hold hashes instead of JIDs.
     introduced: Option<BTreeSet<u64>>,
+    /// Upstream side: the peer has had a summary ever since this log position. Its setting or its bearer may have been
+    /// different before, also while this room was not loaded.
+    since: Seq,
     /// The last total that was sent or received.
     total: Option<u32>,
 }
@@ -62,6 +65,11 @@ impl FederationState {
     /// Whether the downstream room `peer` gets a summary instead of all occupants.
     pub(in crate::federation) fn summarises_for(&self, peer: &BareJid) -> bool {
         self.introduced(peer).is_some()
+    }
+
+    /// Whether `peer` gets a summary, and already did when the entry at `seq` was logged.
+    pub(super) fn summarised_at(&self, peer: &BareJid, seq: Seq) -> bool {
+        self.summarises_for(peer) && self.peering(peer).is_some_and(|peering| peering.parts.summary.since < seq)
     }
 
     /// Whether the presence of `user` is withheld from `peer`.
@@ -147,14 +155,14 @@ impl PresenceSender<'_> {
             Some(SummaryOffer::Accepted) => is_configured(self.room.info.site(), peer),
             None => false,
         };
-        let had_full_presence =
-            |peering: &Peering| peering.parts.summary.accepts_totals && peering.parts.summary.introduced.is_none();
-        if is_summarised && self.room.federation.peering(peer).is_some_and(had_full_presence) {
+        let has_changed = is_summarised && !self.room.federation.summarises_for(peer);
+        if has_changed {
             self.room.federation.listings.introduce_all(self.room.outbox);
         }
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             let introduced = is_summarised.then(BTreeSet::new);
-            peering.parts.summary = Summary { accepts_totals: offer.is_some(), introduced, total: None };
+            let since = if has_changed { self.room.log.head() } else { peering.parts.summary.since };
+            peering.parts.summary = Summary { accepts_totals: offer.is_some(), introduced, since, total: None };
         }
     }
 
