@@ -271,6 +271,7 @@ fn swarm_seeds_pass() {
 #[test]
 fn swarm_seeds_with_people_pass() {
     for (seed, situation) in [
+        (39, "a leader commits a change after its shard has moved, and exits"),
         (1_798_810_029, "a ship's erasure reaches the hub before the standby's backlog"),
         (1_798_810_156, "a reloaded room whose clock has jumped ahead places a peer by time"),
         (1_798_810_240, "a ship's newer state reaches the recovering hub before the standby's"),

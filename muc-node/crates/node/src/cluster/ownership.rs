@@ -38,8 +38,12 @@ pub(crate) fn handle_view(node: &mut Node, view: &ClusterView, now: Now) {
     node.router.forget_former_members(&node.cluster);
     node.direct.handle_view(view, &node.cluster, &node.host, now.mono);
     reconcile(node, &before, Cause::Report, now);
-    if member_died && node.config.uses_s2s() {
-        node.egress.node_lost(now);
+    if member_died {
+        // A former leader may have committed changes until its lane was closed, without having told this node.
+        node.config.refresh(&mut node.requests);
+        if node.config.uses_s2s() {
+            node.egress.node_lost(now);
+        }
     }
 }
 
