@@ -238,6 +238,9 @@ pub struct RecoverArgs {
     /// Stop waiting for the remaining peers, and accept the result
     #[arg(long, conflicts_with_all = ["trust", "former_hub"])]
     pub end: bool,
+    /// Return only when the recovery has ended, and fail if it is incomplete. Interrupting the command does not stop it
+    #[arg(long, conflicts_with = "end")]
+    pub wait: bool,
     /// The output format.
     #[command(flatten)]
     pub output: Output,

@@ -91,7 +91,7 @@ async fn dispatch(command: &Command, shared: Arc<dyn Service>, console: &mut Con
         }
         Command::Destroy(args) => change::destroy(args, service, console).await,
         Command::Erase(args) => change::erase(args, service, console).await,
-        Command::Recover(args) => change::apply(recovery::request(args), args.output, service, console).await,
+        Command::Recover(args) => recovery::run(args, service, console).await,
         Command::ConfirmClock(args) => {
             change::apply(Request::ConfirmClock { time: args.time }, args.output, service, console).await
         }

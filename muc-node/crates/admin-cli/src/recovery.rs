@@ -1,23 +1,55 @@
 //! `recover`, and its section of `status`.
 
+use std::time::Duration;
+
+use anyhow::{Context, ensure};
 use jiff::{SignedDuration, Timestamp};
-use warren_admin::{Recovery, RecoverySource, RecoveryState, Request, SourceState};
+use warren_admin::{Recovery, RecoverySource, RecoveryState, Request, Service, SourceState};
 
 use crate::args::RecoverArgs;
-use crate::console::Mark;
+use crate::call::{Call, variant};
+use crate::change;
+use crate::console::{Console, Mark};
 use crate::units::{Age, counted};
 
 /// How long the text output shows a recovery after its end.
 const SHOWN_FOR: SignedDuration = SignedDuration::from_hours(7 * 24);
 /// A summary shows this many of the peers that have not supplied everything.
 const MAX_SUMMARISED_SOURCES: usize = 5;
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-pub fn request(args: &RecoverArgs) -> Request {
-    if args.end {
+pub async fn run(args: &RecoverArgs, service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
+    let request = if args.end {
         Request::EndRecovery
     } else {
         Request::Recover { trust: args.trust.clone(), former_hub: args.former_hub.clone() }
+    };
+    if !args.wait {
+        return change::apply(request, args.output, service, console).await;
     }
+    // The status shows the previous recovery until the node has published its next sample.
+    let previous = latest(service, console).await?.map(|recovery| recovery.id);
+    change::apply(request, args.output, service, console).await?;
+    console.flush()?;
+    let recovery = loop {
+        tokio::time::sleep(POLL_INTERVAL).await;
+        let recovery =
+            latest(service, console).await.context("the recovery continues, but its status is unavailable")?;
+        if let Some(recovery) = recovery.filter(|it| it.ended.is_some() && previous.as_ref() != Some(&it.id)) {
+            break recovery;
+        }
+    };
+    if !args.output.is_json() {
+        for (mark, text) in checks(Some(&recovery), false, Timestamp::now()) {
+            console.check(mark, text)?;
+        }
+    }
+    ensure!(recovery.state == RecoveryState::Complete, "the recovery is incomplete: `status` shows the remedy");
+    Ok(())
+}
+
+async fn latest(service: &dyn Service, console: &mut Console) -> anyhow::Result<Option<Recovery>> {
+    Ok(Call::start(service, Request::Status).one(console, variant!(Status)).await?.recovery)
 }
 
 /// The totals, and one line for each peer.

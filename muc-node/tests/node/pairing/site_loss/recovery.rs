@@ -82,6 +82,19 @@ async fn rebuilt_hub_gets_its_own_users_messages_only_from_a_trusted_ship() -> R
 }
 
 #[tokio::test]
+async fn script_can_wait_for_the_result_of_a_recovery() -> Result<()> {
+    let mut fleet = Fleet::paired(DOMAINS).await;
+    fleet.sites[HUB].back_up().await;
+    talk(&fleet.sites, "before").await;
+    let hub = &mut fleet.sites[HUB];
+    hub.lose_store().await;
+    hub.assert_fails("recover --wait", "the recovery is incomplete").await;
+    assert!(hub.ok("recover --wait --trust ship.example").await.contains("1 of 1 site finished"));
+    assert_eq!(archive(hub, "ops").await?.len(), 2);
+    Ok(())
+}
+
+#[tokio::test]
 async fn restored_hub_recovers_by_its_manifest_once() -> Result<()> {
     let mut fleet = Fleet::paired(DOMAINS).await;
     talk(&fleet.sites, "early").await;
