@@ -42,7 +42,8 @@ impl Scenario {
     async fn start(occupied: &[usize]) -> Result<Self> {
         let mut fleet = Fleet::with_certificates(DOMAINS).await;
         for (site, uplink) in UPLINKS.into_iter().enumerate() {
-            fleet.sites[site].declare_room("ops", &format!("federation: {{jidExposure: Real{uplink}}}"));
+            let owner = format!("affiliations: {{entries: [{{jid: alice@{}, affiliation: Owner}}]}}", DOMAINS[site]);
+            fleet.sites[site].declare_room("ops", &format!("{owner}, federation: {{jidExposure: Real{uplink}}}"));
             let vouched: Vec<_> = others(site).map(|other| DOMAINS[other]).collect();
             for peer in others(site) {
                 fleet.declare_peer(site, peer, &format!("vouch: {{domains: {vouched:?}}}, {TIMERS}"));
@@ -133,5 +134,30 @@ async fn ship_reports_what_the_standby_lacks_until_the_hub_supplies_it() -> Resu
     scenario.return_to_hub().await?;
     assert_eq!(scenario.stored_on_ship().await, MISSED_MESSAGES + 1);
     scenario.await_gap_problems(0).await;
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn moderation_applies_to_a_message_that_arrives_later_by_another_route() -> Result<()> {
+    let mut scenario = Scenario::start(&[HUB, STANDBY, SHIP]).await?;
+    scenario.fleet.cut(STANDBY, HUB);
+    scenario.post(1..2).await?;
+    let message = scenario.user(SHIP)?.expect_body("m1").await?;
+    let id = message.get_child("stanza-id", ns::SID).and_then(|it| it.attr("id")).context("no stanza id")?;
+    scenario.fleet.cut(SHIP, HUB);
+    let request = format!("<moderate xmlns='{}' id='{id}'><retract xmlns='{}'/></moderate>", ns::MODERATE, ns::RETRACT);
+    assert_eq!(scenario.user(SHIP)?.iq("set", Some(&room(SHIP)), &request).await?.attr("type"), Some("result"));
+    scenario.fleet.heal(SHIP, STANDBY);
+    scenario.user(STANDBY)?.expect("the moderation", |stanza| stanza.has_child("retract", ns::RETRACT)).await?;
+
+    scenario.fleet.cut(SHIP, STANDBY);
+    scenario.fleet.sites[STANDBY].start().await;
+    let _reader = scenario.fleet.sites[STANDBY].enter(&room(STANDBY)).await?;
+    scenario.post(2..3).await?;
+    scenario.fleet.heal(STANDBY, HUB);
+    let standby = &scenario.fleet.sites[STANDBY];
+    standby.expect_once("ops", &["m2"]).await;
+    let log = standby.log("ops").await;
+    assert_eq!(log.iter().find(|entry| entry["body"] == "m1"), None);
     Ok(())
 }

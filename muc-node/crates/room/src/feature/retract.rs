@@ -2,10 +2,11 @@
 //! replace it with a tombstone.
 
 mod corrections;
+mod moderated;
 mod scan;
 mod versions;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jid::Jid;
@@ -14,6 +15,7 @@ use warren_model::{ArchiveRef, Query, QueryResult, RecordRow, RemoteModeration, 
 use warren_xmpp::{Condition, Content, El, ErrorType, Stanza, ns};
 
 use self::corrections::Corrections;
+use self::moderated::ModeratedIds;
 use self::versions::{RemovedIds, Versions};
 use super::moderate::{self, Request};
 use crate::federation::FederationState;
@@ -46,10 +48,6 @@ const RECOVERY_WINDOW_MS: u64 = 60_000;
 /// replaces the message. A longer `id` is omitted.
 const MAX_TOMBSTONE_ID_BYTES: usize = 256;
 
-/// The limits on the targets of other sites' moderation notices that a room keeps in memory.
-const MAX_MODERATED_IDS: usize = 256;
-const MAX_MODERATED_ID_BYTES: usize = 256;
-
 /// The reason for looking up a message.
 #[derive(Debug)]
 pub(crate) enum LookupPurpose {
@@ -72,32 +70,19 @@ pub(crate) struct Retractions {
     /// The corrections that were logged while `running` was not empty. A read that started earlier misses them.
     unread_corrections: Vec<Arc<DecodedRow>>,
     removed_ids: RemovedIds,
-    /// The stanza ids that the latest moderation notices from other sites name, oldest first.
-    moderated_ids: VecDeque<Box<str>>,
+    moderated_ids: ModeratedIds,
 }
 
 impl Retractions {
     pub(super) fn restore(records: &[RecordRow], messages: &[Arc<DecodedRow>], info: &RoomInfo) -> Self {
         let removed_ids = RemovedIds::restore(records, messages, info);
-        let mut retractions = Self { scans: scan::Scans::restore(records), removed_ids, ..Self::default() };
-        for logged in messages {
-            retractions.record_peer_moderation(logged);
-        }
-        retractions
-    }
-
-    fn record_peer_moderation(&mut self, logged: &DecodedRow) {
-        if logged.row.nick.is_empty() && logged.row.ingress.is_some() {
-            self.moderated_ids.extend(target_of_row(logged).filter(|id| id.len() <= MAX_MODERATED_ID_BYTES));
-            if self.moderated_ids.len() > MAX_MODERATED_IDS {
-                self.moderated_ids.pop_front();
-            }
-        }
+        let moderated_ids = ModeratedIds::restore(records, messages);
+        Self { scans: scan::Scans::restore(records), removed_ids, moderated_ids, ..Self::default() }
     }
 
     pub(super) fn on_append(&mut self, logged: &Arc<DecodedRow>, info: &RoomInfo, outbox: &mut Outbox) {
         self.removed_ids.on_append(logged, info, outbox);
-        self.record_peer_moderation(logged);
+        self.moderated_ids.on_append(logged, outbox);
         if !self.running.is_empty()
             && self.unread_corrections.len() < MAX_CORRECTIONS_DURING_LOOKUPS
             && matches!(&logged.payload, Payload::Message(it) if contains(&it.content, ns::CORRECT.as_bytes()))
@@ -195,9 +180,9 @@ pub(crate) fn corrects_removed_message(room: &Room, author: &Jid, content: &Cont
         && room.features.retractions.removed_ids.is_corrected_by(&author.to_bare(), content, &room.info)
 }
 
-/// Whether a recent moderation notice from another site names the stanza id `id`.
+/// Whether a moderation notice from another site names the stanza id `id`.
 pub(crate) fn is_moderated_by_peer(room: &Room, id: &str) -> bool {
-    room.features.retractions.moderated_ids.iter().any(|moderated| **moderated == *id)
+    room.features.retractions.moderated_ids.contains(id)
 }
 
 /// Makes the room refuse corrections of a message that another site has removed.

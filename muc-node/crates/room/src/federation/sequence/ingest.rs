@@ -196,13 +196,11 @@ impl Sequence<'_> {
         advanced_subject_time(self.room.view(), received.kind, Some(sent_at)).unwrap_or(sent_at)
     }
 
-    /// Whether a recent moderation notice names the message. With a standby there are two routes between sites, so a
-    /// notice can arrive before its target.
+    /// Whether a moderation notice names the message. A notice on another route can arrive before its target.
     fn is_already_moderated(&self, received: &Received<'_>) -> bool {
         let Some((_, id)) = &received.stanza_id else { return false };
         received.kind == LogKind::Message
             && received.moderation.is_none()
-            && self.policy().is_in_standby_fleet()
             && retract::is_moderated_by_peer(self.room, id)
     }
 
