@@ -16,7 +16,7 @@ use crate::Version;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     pub value: Affiliation,
-    /// A manifest or a group grants it, so no recovery does.
+    /// A manifest, a group or a service-wide ban sets it, so no recovery does.
     pub is_declared: bool,
 }
 

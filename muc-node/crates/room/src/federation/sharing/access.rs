@@ -3,14 +3,14 @@
 //! Until the copy has confirmed an offer that narrows access, each message for it names that offer and follows it on the
 //! link. If the offer is lost, the copy treats such a message as lost too, and the resync repeats both.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use sha2::{Digest, Sha256};
-use warren_federation::sharing::{Delegation, element, id_of};
+use warren_federation::sharing::{Delegation, Entry, element, id_of};
 use warren_federation::{Event, Loss, Version};
 use warren_model::fault::injected;
-use warren_model::{Affiliation, AffiliationRow, PeeringState};
+use warren_model::{Affiliation, AffiliationRow, PeeringState, RoomConfig};
 use warren_xmpp::El;
 
 use super::{Offers, Sharing};
@@ -30,13 +30,37 @@ fn hash(text: &str) -> Key {
     Sha256::digest(text).iter().take(8).fold(0, |key, byte| (key << 8) | Key::from(*byte))
 }
 
+/// The entries of an offer, by their addresses.
+pub(super) type Entries<'a> = BTreeMap<&'a BareJid, Entry>;
+
+pub(super) fn entries_of<'a>(rows: impl IntoIterator<Item = &'a AffiliationRow>, config: &RoomConfig) -> Entries<'a> {
+    rows.into_iter().map(|row| (&row.jid, Entry::of(row, config))).collect()
+}
+
+/// Lets service-wide bans override the entries that they cover. They count as declared, so that no recovery turns them
+/// into bans from the room.
+pub(super) fn with_service_bans<'a>(mut entries: Entries<'a>, bans: impl Iterator<Item = &'a BareJid>) -> Entries<'a> {
+    const BANNED: Entry = Entry { value: Affiliation::Outcast, is_declared: true };
+    let mut banned = BTreeSet::new();
+    for user in bans {
+        entries.entry(user).or_insert(BANNED);
+        banned.insert(user.as_str());
+    }
+    for (user, entry) in entries.iter_mut().filter(|(_, entry)| entry.value != Affiliation::Outcast) {
+        if banned.contains(user.as_str()) || banned.contains(user.domain().as_str()) {
+            *entry = BANNED;
+        }
+    }
+    entries
+}
+
 /// The members and the bans that an offer contains.
 #[derive(Debug, Default)]
 pub(super) struct Access(BTreeMap<Key, Affiliation>);
 
 impl Access {
-    pub(super) fn new(entries: &[&AffiliationRow], is_members_only: bool) -> Self {
-        let entries = entries.iter().map(|row| (key_of(&row.jid), row.value.min(Affiliation::Member)));
+    pub(super) fn new(entries: &Entries<'_>, is_members_only: bool) -> Self {
+        let entries = entries.iter().map(|(user, entry)| (key_of(user), entry.value.min(Affiliation::Member)));
         Self(entries.chain(is_members_only.then_some((EVERYBODY, Affiliation::Outcast))).collect())
     }
 

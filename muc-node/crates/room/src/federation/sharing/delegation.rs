@@ -13,6 +13,7 @@ use warren_model::{Affiliation, RoomConfig};
 use warren_xmpp::El;
 use warren_xmpp::broadcast::PeerClass;
 
+use super::access::{entries_of, with_service_bans};
 use super::{Offer, Offers, Sharing};
 use crate::feature::affiliation::{self, MAX_AFFILIATION_BYTES};
 use crate::feature::{config, leave};
@@ -123,13 +124,17 @@ impl PeerFeature<'_, Offers> {
     fn send_restriction(&mut self, ship: &BareJid, version: Version) {
         let info = self.room.info;
         let policy = self.policy();
-        let entries = self.room.affiliations.iter().filter(|row| match row.value {
+        let belongs = |user: &BareJid| policy.may_vouch_in(ship, user.domain().as_str());
+        let rows = self.room.affiliations.iter().filter(|row| match row.value {
             Affiliation::Outcast => row.managed,
             Affiliation::None => false,
-            _ => row.managed && policy.may_vouch_in(ship, row.jid.domain().as_str()),
+            _ => row.managed && belongs(&row.jid),
         });
+        let bans = info.shares().delegation().into_iter().flat_map(|it| &it.bans).filter(|user| belongs(user));
+        let entries = with_service_bans(entries_of(rows, info.config()), bans);
         let settings = El::new("settings").attr_opt("members-only", info.config().members_only.then_some("true"));
-        let items = std::iter::once(settings).chain(entries.map(|row| terms::entry_element(&row.jid, row.value)));
+        let items =
+            std::iter::once(settings).chain(entries.iter().map(|(user, it)| terms::entry_element(user, it.value)));
         for part in terms::split(|| element("restrict"), items) {
             let stanza = presence(info.jid(), ship, Some(&id_of(version)), wire::control_element().child(part));
             self.outbox.send_to_peer_as(ship, PeerClass::Control, stanza);

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use data_encoding::HEXLOWER;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
-use warren_federation::sharing::{Delegation, Entry, Withdrawal, copy, element, terms};
+use warren_federation::sharing::{Delegation, Withdrawal, copy, element, terms};
 use warren_federation::{CopyKind, Record};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, AffiliationRow, PeerConfig, RoomConfig};
 use warren_xmpp::El;
 
-use super::access::key_of;
+use super::access::{Entries, entries_of, key_of, with_service_bans};
 use super::invitations::next_site;
 use super::{Access, Offer, Offers};
 use crate::federation::{PeerFeature, Topology};
@@ -19,7 +19,7 @@ use crate::federation::{PeerFeature, Topology};
 /// What a site should have.
 pub(super) struct Terms<'a> {
     /// The bans, and the members who are reached through the site.
-    entries: Vec<&'a AffiliationRow>,
+    entries: Entries<'a>,
     is_members_only: bool,
     pub(super) withdrawal: Option<Withdrawal>,
     delegation: Option<Delegation>,
@@ -30,7 +30,7 @@ pub(super) struct Terms<'a> {
 impl Terms<'_> {
     pub(super) fn items(&self, config: &RoomConfig) -> Vec<El> {
         let settings = terms::settings_element(config, self.is_members_only);
-        let entries = self.entries.iter().map(|row| Entry::of(row, config).to_element(&row.jid));
+        let entries = self.entries.iter().map(|(user, entry)| entry.to_element(user));
         let ranks = self.grants_ranks.then(|| El::new("remote-owners"));
         std::iter::once(settings)
             .chain(ranks)
@@ -93,6 +93,8 @@ impl PeerFeature<'_, Offers> {
         } else {
             Some(Withdrawal::Unshared)
         };
+        let bans = site.bans.as_slice().iter().map(|ban| &ban.jid).filter(|user| belongs(user));
+        let entries = with_service_bans(entries_of(entries, info.config()), bans);
         Some(Terms { entries, is_members_only, withdrawal, delegation: None, grants_ranks: peer.remote_owners })
     }
 
@@ -113,6 +115,7 @@ impl PeerFeature<'_, Offers> {
         } else {
             (is_members_only && !entries.iter().any(is_own_member)).then_some(Withdrawal::NoMember)
         };
+        let entries = entries_of(entries, info.config());
         Terms { entries, is_members_only, withdrawal, delegation: Some(delegation), grants_ranks: peer.remote_owners }
     }
 
