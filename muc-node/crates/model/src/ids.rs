@@ -33,7 +33,8 @@ number! {
 }
 number! {
     /// The ownership epoch: a fencing token that increases whenever a shard, or the whole store, gets a new owner. A
-    /// new epoch is `max(old + 1, current Unix time in seconds)`, so that restoring a backup does not repeat one.
+    /// new epoch is `max(old + 1, Unix time in seconds)` plus a random step, so that restoring a backup does not repeat
+    /// one. An epoch that the restore has lost can therefore be higher than those after it.
     Epoch(u32)
 }
 number! {

@@ -231,8 +231,8 @@ pub trait Backend: Reader {
     ///
     /// One transaction does all of the following. It waits for each earlier writer's commit in flight, and closes that
     /// writer's [`Lane`] (its sequence of commits). It records in each room which log entries may be undelivered. It
-    /// opens a lane for the caller and raises the ownership epoch. The new epoch is at least `now` in Unix seconds, so
-    /// that a store restored from a backup cannot repeat an epoch.
+    /// opens a lane for the caller and raises the ownership epoch. The new epoch is at least `now` in Unix seconds, plus
+    /// a step that depends on the caller, so that a store restored from a backup does not repeat an epoch.
     ///
     /// May be retried after an error. If the failed call did open a lane, the retry closes it.
     fn take_over(&mut self, incarnation: Incarnation, now: UnixMs) -> Result<Ownership, StoreError>;

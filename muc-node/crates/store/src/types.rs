@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{Batch, Epoch, Incarnation, Lane, RoomId, Seq};
+use warren_model::{Batch, Epoch, Incarnation, Lane, RoomId, Seq, UnixMs};
 
 /// What a node needs in order to write after it has become the sole owner of a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,6 +68,17 @@ pub(crate) fn lane_after(last: u64, incarnation: Incarnation) -> Lane {
 pub(crate) fn incarnation_hash(incarnation: Incarnation) -> u64 {
     let folded = (0..4).fold(0, |bits, word| bits ^ (incarnation.0 >> (32 * word)));
     u64::from(u32::try_from(folded & u128::from(u32::MAX)).unwrap_or_default())
+}
+
+/// Returns an ownership epoch above `old` for the node process `owner`. PostgreSQL has the same formula in `next_epoch!`.
+///
+/// A message's id encodes its epoch, so a restored store must not repeat one. The Unix time in seconds separates the
+/// epochs if the clock is right, and a random step if it is not. The step takes a small share of the remaining range,
+/// about 9,000 in 2027, so that millions of restarts do not exhaust it.
+pub(crate) fn next_epoch(old: Epoch, now: UnixMs, owner: Incarnation) -> Epoch {
+    let lowest = old.0.saturating_add(1).max(u32::try_from(now.0 / 1000).unwrap_or(u32::MAX));
+    let random = u32::try_from(owner.0 >> 100).unwrap_or_default();
+    Epoch(lowest + random % (((u32::MAX - lowest) >> 18) + 1))
 }
 
 /// The log range that one group commit wrote in each room, in the order in which the rooms were first written.

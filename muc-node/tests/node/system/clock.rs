@@ -12,7 +12,7 @@ use warren_test_postgres::Server;
 use warren_testkit::direct::files;
 use warren_testkit::node::binary;
 
-use crate::site::Site;
+use crate::site::{Fleet, HUB, Site};
 
 const PROBLEM: &str = "ClockJumped";
 
@@ -174,5 +174,39 @@ async fn node_that_joins_with_a_wrong_clock_pauses_alone() -> Result<()> {
     assert_eq!(nodes, [&json!(["second"])], "{status}");
     clock.shift(0).await?;
     wait_for_trusted_clock(&site).await;
+    Ok(())
+}
+
+/// As on a machine without a clock battery, the time cannot separate the lost start from those after the restore.
+#[tokio::test]
+async fn restored_site_whose_clock_is_behind_reuses_no_message_id() -> Result<()> {
+    const SHIP: usize = 1;
+    let bodies: Vec<_> = (0..15).map(|n| format!("entry {n:02}")).collect();
+    let bodies: Vec<_> = bodies.iter().map(String::as_str).collect();
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &mut fleet.sites;
+    Clock::attach(ship, -1).await?;
+    ship.start().await;
+    ship.back_up().await;
+    ship.start().await;
+    for body in &bodies[..5] {
+        drop(ship.say(body).await);
+    }
+    hub.expect_once("ops", &bodies[..5]).await;
+
+    fleet.cut(HUB, SHIP);
+    let ship = &mut fleet.sites[SHIP];
+    ship.lose_store().await;
+    for body in &bodies[5..] {
+        drop(ship.say(body).await);
+    }
+    ship.start().await;
+    fleet.heal(HUB, SHIP);
+    let [hub, ship] = &fleet.sites;
+    hub.expect_once("ops", &bodies).await;
+    ship.wait_for_finding("status", "RecoveryNeeded").await;
+    ship.ok("recover").await;
+    ship.expect_once("ops", &bodies[..5]).await;
+    ship.expect_once("ops", &bodies[5..]).await;
     Ok(())
 }

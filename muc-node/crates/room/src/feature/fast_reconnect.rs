@@ -125,7 +125,7 @@ impl Reconnects {
         &self,
         position: &Position,
         read: Vec<LogRow>,
-        log: &RoomLog,
+        RoomView { info, log, .. }: RoomView<'_>,
     ) -> Option<Vec<Arc<DecodedRow>>> {
         // Ignore stored rows that are newer than this node's newest row. Such rows exist if another node has taken over
         // the room and written them.
@@ -135,10 +135,8 @@ impl Reconnects {
         rows.extend(self.tail.iter().filter(|logged| logged.row.seq > last).cloned());
         let (first, last) = (&rows.first()?.row, &rows.last()?.row);
         let is_complete = first.seq == position.seq && last.seq == log.head();
-        // A database failover can lose the newest rows, and later rows then reuse their positions. Detect this by the
-        // epoch, which increases whenever a node takes over the room. If the first row has a later epoch than the
-        // client's position, it is not the row that the client saw.
-        let is_same_history = first.epoch <= position.epoch;
+        // A database failover can lose the newest rows, and later rows then reuse their positions in another epoch.
+        let is_same_history = position.epoch == first.epoch || position.epoch == info.epoch();
         (is_complete && is_same_history && rows.len() as u64 == last.seq.0 - first.seq.0 + 1).then_some(rows)
     }
 
@@ -153,7 +151,7 @@ impl Reconnects {
         read: Vec<LogRow>,
         view: RoomView<'_>,
     ) -> Option<Missed> {
-        let rows = self.collect_rows_since(position, read, view.log)?;
+        let rows = self.collect_rows_since(position, read, view)?;
         let (last_read, new) = rows.split_first()?;
         let concerns_user = |logged: &&Arc<DecodedRow>| {
             let (row, is_user) = (&logged.row, |jid: &Jid| jid.to_bare() == *user);

@@ -5,6 +5,7 @@ use warren_model::{Batch, Epoch, Lane, RoomId, RoomWrite, Row, Seq, Shard, UnixM
 
 use super::rows::{ALL, ALL_KNOWN, EPOCH, NOW, bare, message, room};
 use super::{lost_commits, moves, undelivered};
+use crate::types::next_epoch;
 use crate::{
     Assignment, Backend, Claim, Closed, Cluster, CommitError, Incarnation, Join, Joined, Moved, NodeState, StoreError,
     TakeOver, Work,
@@ -26,11 +27,12 @@ pub trait Fixture {
 ///
 /// If the backend violates the contract.
 pub fn suite<F: Fixture>(fixture: &mut F) {
-    let cases: [fn(&mut dyn Backend, &mut dyn Cluster); 17] = [
+    let cases: [fn(&mut dyn Backend, &mut dyn Cluster); 18] = [
         nodes_join_and_leave,
         a_new_incarnation_closes_the_one_before,
         late_heartbeat_prevents_a_takeover,
         unowned_shard_is_claimed_once,
+        new_owner_chooses_the_step_of_the_epoch,
         a_dead_node_is_taken_over_once,
         closed_node_cannot_take_over_or_claim,
         shards_are_never_assigned_to_a_closed_node,
@@ -53,7 +55,8 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
 
 pub(super) const A: Incarnation = Incarnation(0xa);
 pub(super) const B: Incarnation = Incarnation(0xb);
-pub(super) const C: Incarnation = Incarnation(u128::MAX);
+/// The highest incarnation whose epochs have no random step.
+pub(super) const C: Incarnation = Incarnation(u128::MAX >> 28);
 
 pub(super) fn join_node(cluster: &mut dyn Cluster, name: &str, incarnation: Incarnation) -> Joined {
     let join = Join { name: name.into(), incarnation, address: format!("{name}:7000").into() };
@@ -165,6 +168,15 @@ fn late_heartbeat_prevents_a_takeover(store: &mut dyn Backend, cluster: &mut dyn
         .take_over_node(A, seen.map(|heartbeat| heartbeat + 2), B, &[assignment_to(Shard(1), B)], NOW)
         .expect("take over");
     assert!(matches!(taken, Ok(TakeOver::Done(moved)) if moved.len() == 1));
+}
+
+fn new_owner_chooses_the_step_of_the_epoch(_: &mut dyn Backend, cluster: &mut dyn Cluster) {
+    let node = Incarnation(u128::MAX);
+    join_node(cluster, "a", node);
+    claim(cluster, node, &[(Shard(1), 0)]);
+    let epoch = next_epoch(Epoch(0), NOW, node);
+    assert!(epoch > EPOCH);
+    assert_eq!(owner(cluster, Shard(1)), (Some(node), epoch));
 }
 
 fn unowned_shard_is_claimed_once(_: &mut dyn Backend, cluster: &mut dyn Cluster) {

@@ -24,6 +24,7 @@ use self::rows::{
     trim, work, work_with_id,
 };
 
+use crate::types::next_epoch;
 use crate::{Backend, Backlog, CommitError, Incarnation, Limits, Resolved, Routed, Work, Writer};
 
 /// Provides stores for the suite.
@@ -120,7 +121,7 @@ fn new_store_is_empty(store: &mut dyn Backend) {
 }
 
 fn take_over_raises_the_epoch_and_closes_lanes(store: &mut dyn Backend) {
-    let first = store.take_over(Incarnation(u128::MAX), NOW).expect("take_over");
+    let first = store.take_over(Incarnation(u128::MAX >> 28), NOW).expect("take_over");
     assert_eq!((first.epoch, first.batch), (EPOCH, Batch(0)), "the epoch starts at Unix seconds");
     let second = store.take_over(Incarnation(2), UnixMs(NOW.0 - 5_000)).expect("take_over");
     assert_eq!(second.epoch, Epoch(EPOCH.0 + 1), "the epoch rises even if the clock goes back");
@@ -129,10 +130,13 @@ fn take_over_raises_the_epoch_and_closes_lanes(store: &mut dyn Backend) {
     assert!(first.lane < second.lane && second.lane < third.lane);
     let lanes = store.backlog().expect("backlog").lanes;
     assert_eq!(lanes.iter().map(|l| l.open).collect::<Vec<_>>(), [false, false, true]);
-    assert_eq!(lanes[0].incarnation, Incarnation(u128::MAX));
+    assert_eq!(lanes[0].incarnation, Incarnation(u128::MAX >> 28));
     assert_eq!(lanes[1].epoch, second.epoch);
     store.trim_batches(third.lane, Batch(u64::MAX), &[]).expect("trim_batches");
     assert_eq!(store.backlog().expect("backlog").lanes.len(), 1);
+    let random = store.take_over(Incarnation(u128::MAX), NOW).expect("take_over");
+    assert_eq!(random.epoch, next_epoch(third.epoch, NOW, Incarnation(u128::MAX)));
+    assert!(random.epoch.0 > third.epoch.0 + 1, "the first bits of the incarnation choose a step");
     let fourth = store.take_over(Incarnation(4), NOW).expect("take_over");
     assert!(fourth.lane > third.lane, "lane ids are never reused");
 }

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use warren_model::ids::SHARDS;
 use warren_model::{Batch, Epoch, Lane, Shard, Undelivered, UnixMs};
 
-use super::{Model, next_epoch};
-use crate::types::lane_after;
+use super::Model;
+use crate::types::{lane_after, next_epoch};
 use crate::{
     Assignment, Claim, Closed, Cluster, ClusterView, Incarnation, Join, Joined, LaneRow, Moved, NodeRow, NodeState,
     StoreError, TakeOver,
@@ -214,7 +214,7 @@ impl Model {
         let (owner, epoch) = self.shards.entry(assignment.shard).or_default();
         // The new ownership epoch must also exceed `floor`, the epoch of the last standalone node that owned the whole
         // store.
-        *epoch = next_epoch((*epoch).max(floor), now);
+        *epoch = next_epoch((*epoch).max(floor), now, assignment.to);
         *owner = Some(assignment.to);
         Moved { assignment: *assignment, epoch: *epoch }
     }

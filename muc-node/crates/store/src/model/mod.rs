@@ -19,7 +19,7 @@ use warren_model::{
     RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
 };
 
-use crate::types::{Spans, lane_after};
+use crate::types::{Spans, lane_after, next_epoch};
 use crate::{
     Backend, CommitError, Incarnation, LaneRow, NodeRow, NodeState, Ownership, Reader, Resolved, Span, StoreError, Work,
 };
@@ -101,13 +101,6 @@ impl Room {
     }
 }
 
-/// Returns an ownership epoch above `epoch`. It is at least the Unix time in seconds, so that a store restored from a
-/// backup does not repeat an epoch.
-fn next_epoch(epoch: Epoch, now: UnixMs) -> Epoch {
-    let seconds = u32::try_from(now.0 / 1000).unwrap_or(u32::MAX);
-    Epoch(epoch.0.saturating_add(1).max(seconds))
-}
-
 fn address(jid: &BareJid) -> Address {
     (jid.domain().as_str().to_owned(), jid.node().map_or_else(String::new, |n| n.as_str().to_owned()))
 }
@@ -153,7 +146,7 @@ impl Model {
             *owner = None;
             highest = highest.max(*epoch);
         }
-        self.epoch = next_epoch(highest, now);
+        self.epoch = next_epoch(highest, now, incarnation);
         self.last_lane = lane_after(self.last_lane.0, incarnation);
         let (lane, epoch, batch) = (self.last_lane, self.epoch, Batch(0));
         self.lanes.insert(lane, LaneRow { lane, incarnation, epoch, batch, open: true });

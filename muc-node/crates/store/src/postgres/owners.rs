@@ -13,11 +13,12 @@ use super::write::{begin, end, execute_all};
 use crate::sql::int;
 use crate::{Assignment, Claim, Closed, Incarnation, Moved, NodeState, TakeOver};
 
-/// The SQL expression for a shard's next ownership epoch. It exceeds the shard's current epoch and that of any
-/// standalone node that once owned the whole store. It is also at least `$1`, the Unix time in seconds.
+/// The SQL form of [`crate::types::next_epoch`], for the new owner `w.owner` at the Unix time `$1`. The result also
+/// exceeds the epoch of any standalone node that once owned the whole store.
 macro_rules! next_epoch {
     () => {
-        "least(4294967295, greatest(shard.epoch + 1, $1, (SELECT epoch + 1 FROM meta)))"
+        "(SELECT lowest + ('x' || left(w.owner, 7))::bit(28)::int8 % (((4294967295 - lowest) >> 18) + 1) \
+         FROM (SELECT least(4294967295, greatest(shard.epoch + 1, $1, meta.epoch + 1)) AS lowest FROM meta) AS next)"
     };
 }
 

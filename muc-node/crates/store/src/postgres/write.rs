@@ -10,7 +10,7 @@ use super::owners::{DELETE_CLOSED_BATCHES, RECORD_UNDELIVERED};
 use super::rows;
 use super::session::{Call, Param, PgError, Wire};
 use crate::sql::int;
-use crate::types::{Spans, incarnation_hash, spans_to_text};
+use crate::types::{Spans, incarnation_hash, next_epoch, spans_to_text};
 use crate::{Incarnation, Ownership, Resolved, Work};
 
 const BEGIN: &str = "BEGIN";
@@ -282,13 +282,11 @@ async fn take_over_in_transaction(
     incarnation: Incarnation,
     now: UnixMs,
 ) -> Result<Ownership, PgError> {
-    let seconds = i64::from(u32::try_from(now.0 / 1000).unwrap_or(u32::MAX));
-    // Allocates an id for the caller's `lane` row and raises the store's ownership epoch. The new epoch also exceeds
-    // all epochs in the `shard` and `link` tables, so epochs keep increasing when a store switches between a cluster
-    // and a standalone node. The statement runs after all nodes are fenced, so those tables can no longer change.
-    let raise = "UPDATE meta SET last_lane = (((last_lane >> 32) + 1) << 32) | $2, epoch = least(4294967295, greatest(epoch + 1, $1, \
-                 (SELECT coalesce(max(epoch), 0) + 1 FROM shard), (SELECT coalesce(max(epoch), 0) + 1 FROM link))) \
-                 RETURNING last_lane, epoch";
+    // Allocates an id for the caller's `lane` row, and finds the highest epoch. The new epoch also exceeds those in the
+    // `shard` and `link` tables, so epochs keep increasing when a store switches between a cluster and a standalone
+    // node. The statement runs after all nodes are fenced, so those tables can no longer change.
+    let allocate = "UPDATE meta SET last_lane = (((last_lane >> 32) + 1) << 32) | $1 RETURNING last_lane, \
+                    greatest(epoch, (SELECT max(epoch) FROM shard), (SELECT max(epoch) FROM link))";
     let calls = [
         // Serialises concurrent takeovers.
         Call::plain("SELECT last_lane FROM meta FOR UPDATE"),
@@ -298,13 +296,14 @@ async fn take_over_in_transaction(
         Call::plain("UPDATE pod SET gone = true WHERE NOT gone"),
         Call::plain("UPDATE shard SET incarnation = NULL WHERE incarnation IS NOT NULL"),
         Call::plain("UPDATE link SET incarnation = NULL WHERE incarnation IS NOT NULL"),
-        Call::new(raise, [Box::new(seconds) as _, number(incarnation_hash(incarnation))]),
+        Call::new(allocate, [number(incarnation_hash(incarnation))]),
     ];
     let results = execute_all(wire, &calls).await?;
     let row =
         results.last().and_then(|rows| rows.first()).ok_or_else(|| PgError::Corrupt("meta is empty".to_owned()))?;
     let mut columns = columns(row)?;
-    let (lane, epoch) = (Lane(columns.get()?), columns.get::<Epoch>()?);
+    let (lane, epoch) = (Lane(columns.get()?), next_epoch(columns.get()?, now, incarnation));
+    wire.call(Call::new("UPDATE meta SET epoch = $1", [number(epoch.0.into())])).await?;
     let open = "INSERT INTO lane (id, incarnation, n, epoch, batch, open) VALUES ($1, $2, 0, $3, 0, true)";
     let open = Call::new(open, [number(lane.0), Box::new(incarnation.to_string()), Box::new(i64::from(epoch.0))]);
     wire.call(open).await?;

@@ -12,7 +12,7 @@ use warren_model::{
 use crate::sql::read::LAST_BATCH;
 use crate::sql::tables::{Table, names};
 use crate::sql::{Statement, Value, destroy, files, int, service_ban, site_recovery, tombstone, write};
-use crate::types::{Spans, lane_after, spans_to_text};
+use crate::types::{Spans, lane_after, next_epoch, spans_to_text};
 use crate::{CommitError, Incarnation, Ownership, Work};
 
 type Sql = LazyLock<String>;
@@ -121,8 +121,7 @@ pub fn take_over(conn: &Connection, incarnation: Incarnation, now: UnixMs) -> ru
     run(conn, RECORD_UNDELIVERED, [])?;
     run(conn, "DELETE FROM batch WHERE lane IN (SELECT id FROM lane WHERE open = 0)", [])?;
     let old: u32 = conn.query_row("SELECT epoch FROM meta", [], |r| r.get(0))?;
-    let seconds = u32::try_from(now.0 / 1000).unwrap_or(u32::MAX);
-    let epoch = Epoch(old.saturating_add(1).max(seconds));
+    let epoch = next_epoch(Epoch(old), now, incarnation);
     // The last lane id is kept in `meta` instead of being derived from the `lane` table, so that the id of a deleted
     // lane is never reused.
     let last: i64 = conn.query_row("SELECT last_lane FROM meta", [], |r| r.get(0))?;
