@@ -1,5 +1,6 @@
 //! Tests of `muc-node peer`, with a process for each site.
 
+mod access;
 mod all_sites;
 mod guards;
 mod hub_change;

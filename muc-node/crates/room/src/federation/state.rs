@@ -265,9 +265,9 @@ impl FederationState {
             policy.on_demand_target().map(|upstream| now.mono + policy.peer_timers(upstream).ack_timeout * 2);
     }
 
-    /// Whether `peer` is upstream, and this copy has logged the entry at `seq` while it was withdrawn.
-    pub(super) fn was_withdrawn_by(&self, peer: &BareJid, seq: Seq) -> bool {
-        self.lineage.withdrawn_positions().iter().any(|range| range.contains(&seq)) && self.has_uplink_to(peer)
+    /// Whether the entry at `seq` dates from a time when the room was not shared with `peer`.
+    pub(super) fn is_unshared_with(&self, peer: &BareJid, seq: Seq) -> bool {
+        self.lineage.is_unshared(seq, self.has_uplink_to(peer))
     }
 
     /// Whether a log entry came from `peer`, so that it need not be sent there. A replica's messages are an exception:

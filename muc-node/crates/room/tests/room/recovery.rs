@@ -1,6 +1,7 @@
 //! The recovery of a room's messages from its peers.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
@@ -575,4 +576,56 @@ fn gap_ends_when_another_source_supplies_what_an_untrusted_one_may_not() {
         fleet.pull(HUB, second);
         assert!(!has_gap(&fleet));
     }
+}
+
+#[test]
+fn restore_is_noticed_and_repaired_if_the_lost_epoch_is_higher_than_later_ones() {
+    for clock_returns in [false, true] {
+        let mut fleet = Fleet::new();
+        fleet.chat(&[SHIP], 1);
+        let backup = fleet.sites.rooms[SHIP].store.clone();
+        fleet.sites.wait(100);
+        fleet.restart(SHIP);
+        fleet.chat(&[SHIP], 5);
+
+        fleet.sites.offline.insert(SHIP);
+        let day = Duration::from_hours(24);
+        fleet.sites.rooms[SHIP].now.wall = fleet.sites.rooms[SHIP].now.wall.minus(day);
+        fleet.restore(SHIP, backup);
+        fleet.chat(&[SHIP], 20);
+        if clock_returns {
+            fleet.sites.rooms[SHIP].now.wall = fleet.sites.rooms[SHIP].now.wall.plus(day);
+        }
+        fleet.restart(SHIP);
+        fleet.chat(&[SHIP], 1);
+        fleet.sites.offline.clear();
+        fleet.sites.wait(300);
+        assert_eq!(fleet.archive(HUB), fleet.said, "{clock_returns}");
+        assert!(fleet.sites.rooms[SHIP].room.peering_health().any(|health| health.gap.is_some()), "{clock_returns}");
+    }
+}
+
+#[test]
+fn moderation_that_precedes_its_message_outlasts_the_loaded_history() {
+    static IDS: OnceLock<[String; 2]> = OnceLock::new();
+    let mut fleet = Fleet::new();
+    fleet.sites.offline.insert(TUG);
+    let [own, _] = IDS.get_or_init(|| [fleet.say(SHIP, "own"), fleet.say(TUG, "rude")]);
+    fleet.say(TUG, "polite");
+    // The ship's notice names the tug's message, as if the ship had that by another route.
+    fleet.sites.filters.insert((SHIP, HUB), |xml| {
+        let [own, rude] = IDS.get()?;
+        Some(if xml.contains("<moderated") {
+            xml.replace(&format!("id='{own}'"), &format!("id='{rude}'"))
+        } else {
+            xml
+        })
+    });
+    fleet.moderate(SHIP, own);
+    fleet.chat(&[HUB], warren_room::HISTORY_WINDOW.messages);
+    fleet.restart(HUB);
+    fleet.sites.offline.clear();
+    fleet.restart(TUG);
+    let hub = &fleet.sites.rooms[HUB];
+    assert!(hub.log_contains("#polite") && !hub.log_contains("#rude"));
 }

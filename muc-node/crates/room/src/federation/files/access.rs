@@ -111,7 +111,8 @@ impl FileAccess for PeerFeature<'_, Transfers> {
     }
 
     fn may_obtain(&self, peer: &BareJid, file: &FileRow) -> bool {
-        self.grant_of(peer).is_some_and(|grant| file.seq > Some(grant.after))
+        let seq = file.seq.filter(|seq| !self.room.federation.is_unshared_with(peer, *seq));
+        self.grant_of(peer).is_some_and(|grant| seq > Some(grant.after))
     }
 
     fn can_fetch_from(&self, peer: &BareJid) -> bool {

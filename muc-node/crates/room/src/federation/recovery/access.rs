@@ -6,26 +6,26 @@ use warren_federation::archive::{Item, Point, site_hash};
 use warren_model::{LogKind, PeeringState, Seq, UnixMs};
 
 use super::{Gate, Recovery};
-use crate::federation::repair::{Admission, PastAdmission};
+use crate::federation::repair::{Admission, Lineage, PastAdmission};
 use crate::federation::{Peering, Topology, presence};
 
 const MAX_PROOFS: usize = 4;
 
 /// The part of the log that one site may read.
-#[derive(Default)]
-pub(super) struct Readable {
+pub(super) struct Readable<'a> {
+    lineage: &'a Lineage,
+    is_upstream: bool,
     site: u64,
     after: Seq,
     /// Applies to recovered entries, whose positions say nothing about their age.
     since: UnixMs,
     subject: Option<Seq>,
     past: Vec<PastAdmission>,
-    withheld: Vec<std::ops::Range<Seq>>,
 }
 
-impl Readable {
+impl Readable<'_> {
     pub(super) fn covers(&self, (time, _): Point, item: &Item) -> bool {
-        if !item.is_recovered && self.withheld.iter().any(|range| range.contains(&item.seq)) {
+        if !item.is_recovered && self.lineage.is_unshared(item.seq, self.is_upstream) {
             return false;
         }
         let is_after_admission = if item.is_recovered { time >= self.since } else { item.seq > self.after };
@@ -92,26 +92,31 @@ impl Recovery<'_> {
         }
     }
 
-    pub(super) fn readable_by(&self, peer: &BareJid) -> Readable {
+    pub(super) fn readable_by(&self, peer: &BareJid) -> Readable<'_> {
         let info = &self.room.info;
         let log = &self.room.log;
         let state = &self.room.federation;
         let is_upstream = self.policy().is_uplink_candidate(peer);
-        let withheld = if is_upstream { state.lineage.withdrawn_positions() } else { Vec::new() };
+        let shared = Readable {
+            lineage: &state.lineage,
+            is_upstream,
+            site: site_hash(peer),
+            after: Seq(0),
+            since: UnixMs(0),
+            subject: log.subject().map(|subject| subject.row.seq),
+            past: Vec::new(),
+        };
         if self.policy().is_standby_pair(peer)
             || state.conversation.is_some()
             || is_upstream && info.shares().is_copy()
             || !is_upstream && self.policy().shares_archive(peer) && !info.config().archive_disabled
         {
-            return Readable { withheld, ..Readable::default() };
+            return shared;
         }
         let mut readable = Readable {
-            withheld,
-            site: site_hash(peer),
-            past: Vec::new(),
             after: if is_upstream { log.head() } else { log.position_before_history(info, self.now) },
             since: if is_upstream { UnixMs(0) } else { log.history_start(info, self.now) },
-            subject: log.subject().map(|subject| subject.row.seq),
+            ..shared
         };
         // A room that hides its past shows a site only what was said while that site was joined.
         let hides_past = info.config().archive_disabled || info.config().history.max_messages == 0;
@@ -126,17 +131,23 @@ impl Recovery<'_> {
         readable
     }
 
-    /// Evidence of how far back this room's archive goes. The source may lack some of the messages.
+    /// Evidence of how long this room has taken part without a withdrawal. The source may lack some of the messages.
     pub(super) fn archive_proofs(&self) -> Vec<u64> {
         let site = site_hash(self.room.info.jid());
-        let mut evidence = self.archive_index().iter().filter(|(_, item)| is_evidence(item, site));
+        let evidence = || self.archive_index().iter().filter(|(_, item)| is_evidence(item, site));
+        let withdrawal = self.room.federation.lineage.last_withdrawal();
+        let earlier = evidence().filter(|(_, item)| Some(item.seq) < withdrawal).map(|(point, _)| point).max();
+        let mut evidence = evidence().filter(|(point, _)| Some(*point) > earlier);
         let skips: [usize; MAX_PROOFS] = [0, 2, 30, 500];
         skips.into_iter().filter_map(|skip| evidence.nth(skip)).map(|(point, _)| proof(*point)).collect()
     }
 
-    /// A rebuilt room does not know when it first admitted a site. The site's oldest message shows that.
+    /// A rebuilt room does not know when it first admitted a site. Unless its standby has told it, the site's oldest
+    /// message shows that.
     pub(super) fn accept_archive_proofs(&mut self, peer: &BareJid, proofs: &[u64]) {
-        let Some(admission) = self.room.federation.lineage.admission(peer) else { return };
+        let Some(admission) = self.room.federation.lineage.admission(peer).filter(|it| !it.is_confirmed) else {
+            return;
+        };
         let site = site_hash(peer);
         let proofs = &proofs[..proofs.len().min(MAX_PROOFS)];
         let older = self.archive_index().iter().take_while(|((time, _), _)| *time < admission.since());
@@ -146,13 +157,15 @@ impl Recovery<'_> {
         if let Some((time, head)) = proven {
             let earlier = Admission { head, last_at: time, ..Admission::default() };
             self.room.federation.lineage.readmit(peer.domain().as_str(), earlier);
-            self.backdate_admissions([(peer.domain().as_str(), time)]);
+            self.room.federation.lineage.backdate(peer.domain().as_str(), time);
+            self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
         }
     }
 
-    pub(super) fn backdate_admissions<'s>(&mut self, sites: impl IntoIterator<Item = (&'s str, UnixMs)>) {
+    /// Adopts what the other one of a hub and its standby knows about the sites.
+    pub(super) fn confirm_admissions<'s>(&mut self, sites: impl IntoIterator<Item = (&'s str, UnixMs)>) {
         for (site, since) in sites {
-            self.room.federation.lineage.backdate(site, since);
+            self.room.federation.lineage.confirm(site, since);
         }
         self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
     }

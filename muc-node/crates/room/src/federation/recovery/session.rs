@@ -31,6 +31,7 @@ pub(super) struct Session {
     /// The local entries that the source has removed.
     pub removals: VecDeque<(Seq, Archived)>,
     wants_admissions: bool,
+    has_sent_proofs: bool,
     steps: usize,
 
     request: Option<(u64, Request)>,
@@ -141,12 +142,13 @@ impl Recovery<'_> {
         if !session.keys.is_empty() {
             return Some(Request::Fetch(session.keys.iter().copied().collect()));
         }
-        if let Some((range, digest, count)) = session.ranges.next_range(self.archive_index(), self.recoverable_since())
-        {
-            let proofs = (session.steps == 0).then(|| self.archive_proofs());
-            return Some(Request::Compare { range, digest, count, proofs, no_wait: false });
+        // The room must know who may read the messages before it has any of them.
+        if std::mem::take(&mut session.wants_admissions) {
+            return Some(Request::Admissions);
         }
-        std::mem::take(&mut session.wants_admissions).then_some(Request::Admissions)
+        let (range, digest, count) = session.ranges.next_range(self.archive_index(), self.recoverable_since())?;
+        let proofs = (!std::mem::replace(&mut session.has_sent_proofs, true)).then(|| self.archive_proofs());
+        Some(Request::Compare { range, digest, count, proofs, no_wait: false })
     }
 
     /// The time of the oldest message that this room's retention would have kept.
@@ -224,7 +226,7 @@ impl Recovery<'_> {
                 self.accept_archive_page(source, pull, session, entries);
             }
             (Request::Admissions, Response::Admissions(sites)) => {
-                self.backdate_admissions(sites.iter().map(|(site, since)| (&**site, *since)));
+                self.confirm_admissions(sites.iter().map(|(site, since)| (&**site, *since)));
             }
             _ => return Err(MALFORMED.into()),
         }

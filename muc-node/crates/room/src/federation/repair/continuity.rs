@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use warren_federation::{Gap, GapCause, GapDirection, Record, Resumed};
 use warren_model::{RecordRow, UnixMs};
 
-use super::{Located, Repair, RepairSender};
+use super::{Located, Positions, Repair, RepairSender};
 use crate::federation::{FederationState, Topology};
 use crate::payload::Payload;
 use crate::state::DecodedRow;
@@ -165,9 +165,10 @@ impl Repair<'_> {
 
     /// Announces that this site's store has lost entries, if `h`, the last id that `peer` has from this room, is one.
     pub(in crate::federation) fn check_for_lost_entries(&mut self, peer: &BareJid, h: Option<&str>) {
+        let located = h.and_then(|h| Positions::of(self.room, peer).locate(h));
         let room = &mut *self.room;
         let lineage = &mut room.federation.lineage;
-        if let Some(Located::LostAfter(cut)) = h.and_then(|h| lineage.locate(&room.info, &room.log, h))
+        if let Some(Located::LostAfter(cut)) = located
             && lineage.is_new_cut(cut)
         {
             lineage.on_append(&room.info, &room.log, &mut room.outbox);

@@ -27,6 +27,9 @@ pub(in crate::federation) struct Admission {
     pub history: Option<Seq>,
     #[serde(default)]
     pub since: Option<UnixMs>,
+    /// After a loss, the hub or its standby has supplied `since`. The site's own evidence then counts for nothing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_confirmed: bool,
 }
 
 impl Admission {
@@ -48,7 +51,7 @@ pub(in crate::federation) struct PastAdmission {
 pub(super) enum Located {
     /// The holder of the id has processed the entries up to this position.
     At(Seq),
-    /// A restore or a database failover has cut the log after this position, and the entry was lost with it.
+    /// A restore or a database failover has cut the log after this position or an earlier one, and the entry was lost.
     LostAfter(Seq),
 }
 
@@ -72,6 +75,9 @@ pub(in crate::federation) struct Lineage {
     /// The first position of each period in which this copy was withdrawn, and the first one after it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     withdrawn: Vec<(Seq, Option<Seq>)>,
+    /// The position up to which this copy was a local room. `None` if an earlier release made the copy.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    local_through: Option<Seq>,
     #[serde(skip)]
     has_changed: bool,
 }
@@ -97,6 +103,7 @@ impl Lineage {
             last_at: log.last_at(),
             history: Some(log.position_before_history(info, now)),
             since: Some(log.history_start(info, now)),
+            is_confirmed: false,
         };
         let gone = self.admissions.iter().filter(|(site, _)| self.hubs.get(*site) == Some(&true));
         self.departed = gone.map(|(_, admission)| *admission).chain(self.departed).min_by_key(|it| it.head);
@@ -141,12 +148,22 @@ impl Lineage {
         }
     }
 
+    /// Replaces the start of a site's admission with the one that the hub or its standby has kept through this room's
+    /// loss. A later start follows a withdrawal. An equal one may only be this room's own, which the other has adopted.
+    pub(in crate::federation) fn confirm(&mut self, site: &str, since: UnixMs) {
+        if let Some(admission) = self.admissions.get_mut(site).filter(|admission| since != admission.since()) {
+            *admission = Admission { since: Some(since), is_confirmed: true, ..*admission };
+            self.has_changed = true;
+        }
+    }
+
     /// On a standby: records that the hub has admitted a site to the messages from the time `since`.
     pub(in crate::federation) fn adopt_admission(&mut self, site: &str, since: UnixMs, log: &RoomLog) {
         if let Some(admission) = self.admissions.get_mut(site) {
             let first = log.history().iter().find(|logged| logged.written_at() >= since);
             let history = first.map(|logged| Seq(logged.row.seq.0.saturating_sub(1)));
-            *admission = Admission { head: log.head(), last_at: log.last_at(), history, since: Some(since) };
+            let (head, last_at) = (log.head(), log.last_at());
+            *admission = Admission { head, last_at, history, since: Some(since), is_confirmed: false };
             self.has_changed = true;
         }
     }
@@ -202,7 +219,7 @@ impl Lineage {
     /// Stores the changes along with a new log entry. Until the log grows, a reload derives the same state, so a quiet
     /// room writes nothing.
     pub(in crate::federation) fn on_append(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
-        if !self.admissions.is_empty() && self.epochs.last().is_none_or(|(epoch, _)| *epoch != info.epoch()) {
+        if self.epochs.last().map_or(!self.admissions.is_empty(), |(epoch, _)| *epoch != info.epoch()) {
             if self.epochs.len() >= MAX_EPOCHS {
                 self.epochs.remove(0);
             }
@@ -214,12 +231,12 @@ impl Lineage {
         }
     }
 
-    /// `head` is the position of an entry that has just been logged.
-    pub(in crate::federation) fn track_withdrawal(&mut self, info: &RoomInfo, head: Seq) {
+    /// Records that a withdrawal has begun or ended. `next` is the position of the next entry.
+    pub(in crate::federation) fn track_withdrawal(&mut self, info: &RoomInfo, next: Seq) {
         let is_withdrawn = info.shares().is_copy() && info.shares().source().is_none();
         match (self.withdrawn.last_mut().filter(|(_, end)| end.is_none()), is_withdrawn) {
-            (None, true) => self.withdrawn.push((head, None)),
-            (Some((_, end)), false) => *end = Some(head),
+            (None, true) => self.withdrawn.push((next, None)),
+            (Some((_, end)), false) => *end = Some(next),
             _ => return,
         }
         if self.withdrawn.len() > MAX_WITHDRAWALS {
@@ -229,21 +246,48 @@ impl Lineage {
         self.has_changed = true;
     }
 
-    /// The positions that this copy has logged while it was withdrawn, which its source never gets.
-    pub(in crate::federation) fn withdrawn_positions(&self) -> Vec<std::ops::Range<Seq>> {
-        self.withdrawn.iter().map(|(first, end)| *first..end.unwrap_or(Seq(u64::MAX))).collect()
+    /// Records that this room has become a copy, and that its entries up to the position `head` stay on this site.
+    pub(in crate::federation) fn keep_local(&mut self, head: Seq) {
+        self.local_through = Some(head);
+        self.has_changed = true;
+    }
+
+    /// Derives [`Self::local_through`] for a room for all sites that release 0.3.0 has moved to the hub.
+    pub(in crate::federation) fn adopt_unrecorded_move(&mut self, info: &RoomInfo) {
+        if self.local_through.is_none() && info.shares().is_copy() && info.config().owners.all_sites {
+            let admitted = self.admissions.values().chain(&self.departed).map(|admission| admission.head);
+            self.keep_local(admitted.fold(info.shares().confirmed_through().unwrap_or_default(), Seq::min));
+        }
+    }
+
+    /// Whether the entry at `seq` was logged while the room was not shared. No sync, comparison or transfer of a file
+    /// passes it on, except that a withdrawn copy still serves its own downstream rooms.
+    pub(in crate::federation) fn is_unshared(&self, seq: Seq, is_for_upstream: bool) -> bool {
+        let is_within = |(first, end): &(Seq, Option<Seq>)| *first <= seq && end.is_none_or(|end| seq < end);
+        Some(seq) <= self.local_through || is_for_upstream && self.withdrawn.iter().any(is_within)
+    }
+
+    /// The first position of the latest period in which this copy was withdrawn.
+    pub(in crate::federation) fn last_withdrawal(&self) -> Option<Seq> {
+        self.withdrawn.last().map(|(first, _)| *first)
     }
 
     /// Decodes a sequence id. Returns `None` if it belongs to another room, or to a destroyed room of the same address.
-    pub(super) fn locate(&self, info: &RoomInfo, log: &RoomLog, id: &str) -> Option<Located> {
+    /// `acked` is the stored position up to which the holder of the id has acknowledged the log.
+    pub(super) fn locate(&self, info: &RoomInfo, log: &RoomLog, id: &str, acked: Seq) -> Option<Located> {
         let (epoch, seq) = info.keys().decode(id.trim_end_matches('-'))?;
-        // New entries reuse the positions of lost ones, but always in a later epoch.
         let end_of_epoch = match self.epochs.iter().find(|(later, _)| *later > epoch) {
             Some((_, before)) => *before,
             None if epoch == info.epoch() => log.head(),
             None => log.loaded_head(),
         };
-        Some(if seq > end_of_epoch {
+        // New entries reuse the positions of lost ones, in an epoch that may be higher or lower. The id of an epoch in
+        // which this log has no entry is intact only if it names the head of that time.
+        let has_no_entries = epoch != info.epoch()
+            && self.epochs.first().is_some_and(|(first, _)| *first < epoch)
+            && self.epochs.iter().all(|(written, _)| *written != epoch);
+        let is_replaced = has_no_entries && acked < seq && seq < end_of_epoch && !id.ends_with('-');
+        Some(if seq > end_of_epoch || is_replaced || epoch > info.epoch() && seq > acked {
             Located::LostAfter(end_of_epoch)
         } else if id.ends_with('-') {
             // The id is that of the first of two stanzas for one entry, such as a nickname change.
@@ -253,9 +297,15 @@ impl Lineage {
         })
     }
 
+    /// The lowest position after which the log may have been cut, if it is intact up to the position `intact`. A cut is
+    /// followed by a new epoch.
+    pub(super) fn earliest_cut(&self, intact: Seq) -> Option<Seq> {
+        self.epochs.iter().map(|(_, before)| *before).find(|before| *before >= intact)
+    }
+
     /// The position that the id `h` acknowledges, unless the id is foreign or its entry was lost.
     pub(in crate::federation) fn acked_position(&self, info: &RoomInfo, log: &RoomLog, h: &str) -> Option<Seq> {
-        match self.locate(info, log, h)? {
+        match self.locate(info, log, h, Seq(0))? {
             Located::At(seq) => Some(seq),
             Located::LostAfter(_) => None,
         }

@@ -93,10 +93,8 @@ impl Positions<'_> {
     /// Upstream side: whether the peer has synced with this room before, and the log has none of its messages. If the
     /// peer has sent some, a restore has lost them.
     pub(in crate::federation) fn has_no_message_of_peer(self, join: &Fmuc) -> bool {
-        let Topology { info, state, .. } = self.topology;
-        let Some(located) = join.h.as_deref().and_then(|h| state.lineage.locate(info, self.log, h)) else {
-            return false;
-        };
+        let state = self.topology.state;
+        let Some(located) = join.h.as_deref().and_then(|h| self.locate(h)) else { return false };
         // A room that has only deleted the peering may have messages whose ids it no longer keeps.
         let can_tell = !state.seen.is_full() || matches!(located, Located::LostAfter(_));
         can_tell && state.seen.first_from(self.peer).is_none()
@@ -218,16 +216,23 @@ impl Positions<'_> {
         Claims::new(self.topology.info, self.log, self.topology.state, self.peer, seen, needs_own)
     }
 
+    pub(super) fn locate(self, h: &str) -> Option<Located> {
+        self.topology.state.lineage.locate(self.topology.info, self.log, h, self.acked().unwrap_or_default())
+    }
+
     /// The position that `h` stands for, unless the peer may not resume from there.
     fn confirmed(self, h: &str) -> Option<Seq> {
-        let Topology { info, state, .. } = self.topology;
-        let (seq, floor) = match state.lineage.locate(info, self.log, h)? {
+        let state = self.topology.state;
+        let permitted = self.admission().map(|admission| admission.head);
+        let floor = [self.acked(), permitted].into_iter().flatten().fold(self.before_history(), Seq::min);
+        let (seq, floor) = match self.locate(h)? {
             // A room that has never joined may know the id from a reply, so it gets no more than the join history.
             Located::At(seq) if !state.is_peer(self.peer) => (seq, self.before_history()),
+            Located::At(seq) => (seq, floor),
             // A peer that holds a lost entry has everything before the cut.
-            Located::At(seq) | Located::LostAfter(seq) => {
-                let permitted = self.admission().map(|admission| admission.head);
-                (seq, [self.acked(), permitted].into_iter().flatten().fold(self.before_history(), Seq::min))
+            Located::LostAfter(latest) => {
+                let intact = self.acked().or(permitted).unwrap_or(floor);
+                (state.lineage.earliest_cut(intact).map_or(latest, |cut| cut.min(latest)), floor)
             }
         };
         (seq >= floor).then_some(seq)

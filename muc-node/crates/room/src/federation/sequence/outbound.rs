@@ -24,7 +24,6 @@ impl Sequence<'_> {
     /// Sends a new log entry to every peer that is connected and up to date, except the peer that it came from.
     pub(crate) fn federate_row(&mut self, logged: &Arc<DecodedRow>) {
         self.room.repair().withhold_from_later_sites(logged);
-        self.room.federation.lineage.track_withdrawal(&self.room.info, logged.row.seq);
         self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
         self.room.federation.record_own_message_id(logged, &self.room.info);
         self.room.peer_features.status.on_logged(logged);

@@ -107,7 +107,7 @@ impl Sequence<'_> {
         if logged.is_recovered() {
             return;
         }
-        if logged.row.kind == LogKind::Message && self.room.federation.was_withdrawn_by(peer, logged.row.seq) {
+        if logged.row.kind == LogKind::Message && self.room.federation.is_unshared_with(peer, logged.row.seq) {
             return self.room.peer_features.status.on_omitted(peer, logged.row.seq);
         }
         if catchup.is_throttled_output {

@@ -159,6 +159,8 @@ impl SharingSender<'_> {
         }
         let view = self.room.view();
         self.room.federation.lineage.set_permitted(&sites, view);
+        self.room.federation.lineage.track_withdrawal(self.room.info, self.room.log.head().next());
+        self.room.federation.lineage.adopt_unrecorded_move(self.room.info);
         if sites
             .iter()
             .any(|site| self.room.info.site().peers.get(site).is_some_and(warren_model::PeerConfig::is_standby))

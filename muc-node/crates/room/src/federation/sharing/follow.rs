@@ -8,7 +8,7 @@ use warren_federation::sharing::copy::{authorize, initial_config, is_offer, on_d
 use warren_federation::sharing::terms::Assembly;
 use warren_federation::sharing::{self, Detachment, Notes, Objection, Part, Source, element, id_of, version_of};
 use warren_federation::{CopyKind, Event, JoinRefusal, PeeringEvent, wire};
-use warren_model::{Affiliation, AffiliationRow, PeeringState};
+use warren_model::{Affiliation, AffiliationRow, PeeringState, Seq};
 use warren_xmpp::{Condition, El, ErrorType, Stanza, ns};
 
 use super::{Sharing, move_to_hub};
@@ -62,6 +62,7 @@ impl Sharing<'_> {
             former: None,
             queued_bans: BTreeMap::new(),
         };
+        self.room.federation.lineage.keep_local(Seq(0));
         self.change_shares(|shares| shares.source = Some(source));
     }
 

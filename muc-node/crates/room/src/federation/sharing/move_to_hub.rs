@@ -127,6 +127,9 @@ impl Sharing<'_> {
             let shared_after = self.room.federation.lineage.admission(hub).map(|admission| admission.head);
             self.become_copy(hub.clone(), CopyKind::Followed);
             self.store_source(|source| source.confirmed_through = shared_after);
+            let room = &mut *self.room;
+            room.federation.lineage.keep_local(shared_after.unwrap_or(room.log.head()));
+            room.federation.lineage.on_append(&room.info, &room.log, &mut room.outbox);
         }
     }
 

@@ -215,7 +215,7 @@ impl SequenceSender<'_> {
         let due: Vec<_> = early
             .with_priority(priority)
             .filter(|(seq, candidate)| !is_delivered(candidate) && !copies.progress.contains_key(*seq))
-            .filter(|(seq, _)| !self.room.federation.was_withdrawn_by(peer, **seq))
+            .filter(|(seq, _)| !self.room.federation.is_unshared_with(peer, **seq))
             .filter(|(seq, candidate)| candidate.follows.is_none_or(peer_has) && would_wait(**seq, candidate))
             .take(if priority == Priority::Live { usize::MAX } else { free })
             .map(|(seq, candidate)| (*seq, candidate.id.clone()))
