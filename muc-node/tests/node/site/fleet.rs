@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
+use warren_testkit::node::binary;
 use warren_testkit::peers::{Ca, Mode, Proxy};
 
 use super::{Site, manifest};
@@ -79,7 +80,12 @@ impl<const SITES: usize> Fleet<SITES> {
         for site in &self.sites {
             let file = format!("peer-{}.yaml", site.domain);
             if self.sites[HUB].path("manifests").join(&file).exists() {
-                self.sites[standby].write(&file, &self.sites[HUB].read(&file));
+                let mut peer = self.sites[HUB].read(&file);
+                if self.sites[standby].binary != binary().unwrap() {
+                    // Earlier releases refuse this profile.
+                    peer = peer.replace("profile: Auto", "profile: Normal");
+                }
+                self.sites[standby].write(&file, &peer);
             }
         }
         self.sites[standby].ok("reload").await;

@@ -93,6 +93,7 @@ async fn recovered_messages_survive_a_rollback_and_the_next_upgrade() -> Result<
     for field in ["acceptsStandby", "remoteOwners", "sharesPeople", "sharesPublicRooms"] {
         ship.edit("peer-hub.yaml", &format!("  {field}: true\n"), "");
     }
+    ship.edit("peer-hub.yaml", "profile: Auto", "profile: Normal");
     ship.use_release(previous_binary()).await;
     for (release, body) in [(previous_binary(), "rolled back"), (binary()?, "upgraded")] {
         ship.stop().await;
