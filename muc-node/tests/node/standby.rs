@@ -153,10 +153,10 @@ async fn moderation_applies_to_a_message_that_arrives_later_by_another_route() -
     scenario.fleet.cut(SHIP, STANDBY);
     scenario.fleet.sites[STANDBY].start().await;
     let _reader = scenario.fleet.sites[STANDBY].enter(&room(STANDBY)).await?;
-    scenario.post(2..3).await?;
+    scenario.user(HUB)?.send_groupchat(&room(HUB), "next message").await?;
     scenario.fleet.heal(STANDBY, HUB);
     let standby = &scenario.fleet.sites[STANDBY];
-    standby.expect_once("ops", &["m2"]).await;
+    standby.expect_once("ops", &["next message"]).await;
     let log = standby.log("ops").await;
     assert_eq!(log.iter().find(|entry| entry["body"] == "m1"), None);
     Ok(())
