@@ -63,14 +63,14 @@ impl World {
         }
     }
 
-    /// Starts a recovery on a hub that has kept its store, or a further one on its standby, once the status asks for it.
+    /// Starts a recovery on a hub that has kept its store, or a further one on any other site, once the status asks for it.
     pub(super) fn watch_hub(&mut self, hub: usize) {
         self.schedule_in(RETRY_INTERVAL, Event::Disaster(Disaster::HubStatus(hub)));
         self.recover_if_needed(hub, "loss");
-        if let Some(standby) = self.plan.fleet().and_then(|fleet| fleet.standby) {
-            let records = self.stored_recoveries(standby);
+        for site in self.plan.tree.sites().filter(|site| *site != hub) {
+            let records = self.stored_recoveries(site);
             if !records.is_empty() && records.iter().all(|record| record.ended.is_some()) {
-                self.recover_if_needed(standby, &format!("loss-{}", records.len()));
+                self.recover_if_needed(site, &format!("loss-{}", records.len()));
             }
         }
     }
@@ -106,11 +106,12 @@ impl World {
         }
     }
 
-    /// Notes the recovered rows of the main room. Without a recovery, every row must follow the rules of live chat.
+    /// Notes the recovered rows of the main room. Rooms also compare their archives without a recovery, after a relay
+    /// has lost its store. Otherwise every row must follow the rules of live chat.
     pub(super) fn record_recovered_rows(&mut self, site: usize) {
         let is_recovered =
             |row: &LogRow| matches!(Payload::decode(&row.payload), Some(Payload::Message(it)) if it.recovered);
-        if self.plan.has_standby_or_recovery() {
+        if self.plan.fleet().is_some() || !self.plan.store_losses().is_empty() {
             let entries = read_entries(self.sites[site].store.durable(), site, is_recovered);
             self.history.recovered.extend(entries.iter().map(|entry| (site, entry.seq)));
         }
