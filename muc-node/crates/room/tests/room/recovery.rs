@@ -629,3 +629,30 @@ fn moderation_that_precedes_its_message_outlasts_the_loaded_history() {
     let hub = &fleet.sites.rooms[HUB];
     assert!(hub.log_contains("#polite") && !hub.log_contains("#rude"));
 }
+
+#[test]
+fn rebuilt_ship_gets_its_own_message_that_reaches_the_hub_after_the_comparison() {
+    static LOST: OnceLock<String> = OnceLock::new();
+    let mut fleet = Fleet::new();
+    fleet.sites.offline.insert(SHIP);
+    fleet.say(SHIP, "through the standby");
+    let lost = fleet.sites.rooms[SHIP].logged_ids().pop().unwrap();
+    let mut hub = site_of(HUB);
+    hub.peers.get_mut(&*service(TUG)).unwrap().vouch = Vouch::Any;
+    fleet.sites.set_site(HUB, hub);
+    fleet.rebuild(SHIP);
+    fleet.sites.offline.clear();
+    fleet.restart(SHIP);
+    fleet.recover(SHIP, HUB);
+
+    // The tug stands in for the standby: its message becomes the one that the ship has lost.
+    LOST.set(lost).unwrap();
+    fleet.sites.filters.insert((TUG, HUB), |xml| {
+        let Some(issued) = between(&xml, "<stanza-id", ">").next() else { return Some(xml) };
+        let relayed = format!(" xmlns='{}' by='{}' id='{}'/", ns::SID, address(SHIP), LOST.get()?);
+        Some(xml.replace(issued, &relayed))
+    });
+    fleet.say(TUG, "late");
+    fleet.sites.wait(10);
+    assert_eq!(fleet.archive(SHIP), ["late"]);
+}

@@ -69,8 +69,8 @@ impl Recovery<'_> {
                 }
                 Err(Omission::Untrusted) if entry.state == State::Intact => {
                     pull.refuse(key);
-                    // The hub may regain this standby's own message from a ship after the standby's recovery has ended.
-                    if entry.by == *self.room.info.jid() && self.room.info.primary() == Some(source) {
+                    // The source may have gained this room's own message after the recovery had ended.
+                    if entry.by == *self.room.info.jid() && self.reveals_loss(source, &entry.id) {
                         self.room.outbox.push(crate::Effect::LossDetected);
                     }
                 }

@@ -14,6 +14,7 @@ use warren_model::{Query, Seq, UnixMs};
 use super::{Gate, Purpose, Recoveries, Recovery, Session};
 use crate::io::Effect;
 use crate::recovery_call::Call;
+use crate::room::Room;
 
 /// Further refused entries are only counted, and stay counted if another source supplies them.
 const MAX_REFUSED_KEYS: usize = 2048;
@@ -137,6 +138,23 @@ impl Recovery<'_> {
         let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
         pull.want(Range::ALL);
         pull.save(source, &mut self.room.outbox);
+    }
+
+    /// Compares again if `source` has relayed one of this room's own messages, which an earlier pull could not return.
+    /// The message may have been on another route then, such as in a standby's backlog.
+    pub(in crate::federation) fn pull_if_lost(&mut self, source: &BareJid, own_id: &str) {
+        if self.room.peer_features.recoveries.pulls.contains_key(source) && self.reveals_loss(source, own_id) {
+            self.pull_archive(source);
+        }
+    }
+
+    /// Whether the log has lost the message that this room has issued as `own_id`, and that `source` has.
+    pub(super) fn reveals_loss(&self, source: &BareJid, own_id: &str) -> bool {
+        let Room { info, log, federation, .. } = &*self.room;
+        self.topology().is_relaying_source(source)
+            && federation.lineage.acked_position(info, log, own_id).is_none()
+            && !federation.seen.contains_id(own_id)
+            && !self.has_recovered(own_id, info.jid())
     }
 
     pub(super) fn is_trusted_source(&self, source: &BareJid) -> bool {

@@ -221,6 +221,7 @@ impl Sequence<'_> {
         {
             return false;
         }
+        self.room.recovery().pull_if_lost(received.peer, id);
         if !self.publish_if_accepted_elsewhere(id, received.fmuc)
             && !received.syncing
             && received.delay_stamp().is_none()
