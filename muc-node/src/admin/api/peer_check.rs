@@ -21,6 +21,8 @@ use crate::link::s2s::failures::Stage;
 const STEPS: [&str; 5] = ["address", "connection", "authentication", "clock", "rooms"];
 const NODE_TIMEOUT: Duration = Duration::from_secs(4);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// A request is lost with its connection, so it is repeated at doubling intervals.
+const FIRST_REPEAT_DELAY: Duration = Duration::from_secs(5);
 /// The time allowed for connecting and for the response, in multiples of the peer's `ackTimeout`.
 const RESPONSE_ACK_TIMEOUTS: u32 = 3;
 /// With a larger difference between the clocks, rooms take prompt messages for late ones.
@@ -86,6 +88,7 @@ fn find(node: &Node, name: &str) -> Result<PeerConfig, Error> {
 async fn probe(context: &Arc<Context>, peer: &PeerConfig, id: u32, out: &Sink) -> Observation {
     let start = Instant::now();
     let mut age = None;
+    let mut repeat_after = FIRST_REPEAT_DELAY;
     loop {
         let results = context.on_all(Probe { domain: peer.domain.clone(), id, age }, NODE_TIMEOUT).await;
         let (reports, notes) = partition(results, "results");
@@ -103,6 +106,10 @@ async fn probe(context: &Arc<Context>, peer: &PeerConfig, id: u32, out: &Sink) -
         }
         sleep(POLL_INTERVAL).await;
         age = Some(start.elapsed() + POLL_INTERVAL);
+        if start.elapsed() >= repeat_after {
+            repeat_after *= 2;
+            age = None;
+        }
     }
 }
 

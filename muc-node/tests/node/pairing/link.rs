@@ -1,9 +1,12 @@
 //! Tests of the link that pairing creates: its profile, its description and its daily budget.
 
+use std::time::Duration;
+
 use warren_testkit::direct::DirectClient;
+use warren_testkit::peers::Mode;
 
 use crate::common::retry;
-use crate::site::{Fleet, Site};
+use crate::site::{Fleet, HUB, Site};
 
 const LINKS: &str = "urn:warren:links:0";
 
@@ -59,4 +62,17 @@ async fn a_site_that_has_never_reached_its_hub_is_not_healthy() {
     fleet.heal(0, 1);
     ship.wait_until_shared().await;
     ship.wait_for("status", "healthy").await;
+}
+
+#[tokio::test]
+async fn check_passes_if_its_request_is_lost_with_a_connection() {
+    let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let link = &fleet.links[&(1, HUB)];
+    link.set(Mode::BlackHole);
+    let heal = async {
+        tokio::time::sleep(Duration::from_secs(2)).await;
+        link.heal();
+    };
+    let (report, ()) = tokio::join!(fleet.sites[1].run("peer check hub"), heal);
+    assert!(report.out.contains("✓ connection"), "{}{}", report.out, report.err);
 }
