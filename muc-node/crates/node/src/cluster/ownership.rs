@@ -39,7 +39,7 @@ pub(crate) fn handle_view(node: &mut Node, view: &ClusterView, now: Now) {
     node.direct.handle_view(view, &node.cluster, &node.host, now.mono);
     reconcile(node, &before, Cause::Report, now);
     if member_died {
-        // A former leader may have committed changes until its lane was closed, without having told this node.
+        // A former leader may have committed changes until its lane was closed, and their broadcast may be lost.
         node.config.refresh(&mut node.requests);
         if node.config.uses_s2s() {
             node.egress.node_lost(now);

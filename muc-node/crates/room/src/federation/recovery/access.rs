@@ -142,8 +142,8 @@ impl Recovery<'_> {
         skips.into_iter().filter_map(|skip| evidence.nth(skip)).map(|(point, _)| proof(*point)).collect()
     }
 
-    /// A rebuilt room does not know when it first admitted a site. Unless its standby has told it, the site's oldest
-    /// message shows that.
+    /// A rebuilt room does not know when it first admitted a site. Unless the standby has supplied that time, the
+    /// room infers it from the site's oldest message.
     pub(super) fn accept_archive_proofs(&mut self, peer: &BareJid, proofs: &[u64]) {
         let Some(admission) = self.room.federation.lineage.admission(peer).filter(|it| !it.is_confirmed) else {
             return;
