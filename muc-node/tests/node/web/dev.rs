@@ -2,7 +2,9 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::process::Stdio;
+use std::time::Duration;
 
+use anyhow::Context;
 use minidom::Element;
 use rustix::process::{Pid, Signal, kill_process};
 use tempfile::TempDir;
@@ -56,6 +58,12 @@ impl Dev {
         assert!(response.contains(expected), "{command}: {response}");
     }
 
+    /// The log of both sites.
+    fn log(&self) -> String {
+        let data = self.temp.path().read_dir().unwrap().next().unwrap().unwrap().path();
+        std::fs::read_to_string(data.join("muc-node.log")).unwrap()
+    }
+
     /// Presses Ctrl-C, and checks that the process ends cleanly and leaves no files behind.
     pub async fn stop(mut self) {
         let pid = Pid::from_raw(self.child.id().unwrap().try_into().unwrap()).unwrap();
@@ -92,6 +100,8 @@ async fn two_sites_share_the_lobby_until_ctrl_c() {
 #[tokio::test]
 async fn urgent_message_passes_the_backlog_after_the_link_was_cut_and_slowed() -> anyhow::Result<()> {
     const HQ_ROOM: &str = "lobby@rooms.hq.localhost";
+    // The test checks the order, and `link-auto` the time. A slow link repeats a lost join only after a minute.
+    const DEADLINE: Duration = Duration::from_mins(3);
     let mut dev = Dev::start(&["--two-sites"]).await;
     let mut alice = Connector::plain(dev.xmpp[0], "hq.localhost").login("alice", "warren-demo").await?;
     let mut bob = Connector::plain(dev.xmpp[1], "ship.localhost").guest().await?;
@@ -109,10 +119,12 @@ async fn urgent_message_passes_the_backlog_after_the_link_was_cut_and_slowed() -
     dev.enter("slow", "2400 bit/s").await;
     let is_awaited =
         |stanza: &Element| ["Mayday", "report 200 of"].iter().any(|text| String::from(stanza).contains(text));
-    let first = String::from(&bob.expect("the urgent message", is_awaited).await?);
+    let first = bob.expect_within(DEADLINE, "the urgent message", is_awaited).await;
+    let first = String::from(&first.with_context(|| dev.log())?);
     assert!(first.contains("Mayday"), "{first}");
     dev.enter("restore", "full speed").await;
-    let second = String::from(&bob.expect("the end of the backlog", is_awaited).await?);
+    let second = bob.expect_within(DEADLINE, "the end of the backlog", is_awaited).await;
+    let second = String::from(&second.with_context(|| dev.log())?);
     assert!(second.contains("report 200 of"), "{second}");
     dev.stop().await;
     Ok(())

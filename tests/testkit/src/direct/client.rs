@@ -250,7 +250,18 @@ impl DirectClient {
 
     /// Returns the first element that satisfies `wanted`, and leaves the others in the inbox.
     pub async fn expect(&mut self, description: &str, wanted: impl Fn(&Element) -> bool) -> Result<Element> {
-        let (until, mut checked) = (Instant::now() + TIMEOUT, 0);
+        self.expect_within(TIMEOUT, description, wanted).await
+    }
+
+    /// Like [`Self::expect`], for an element that crosses a slow link.
+    pub async fn expect_within(
+        &mut self,
+        time: Duration,
+        description: &str,
+        wanted: impl Fn(&Element) -> bool,
+    ) -> Result<Element> {
+        let until = Instant::now() + time;
+        let mut checked = 0;
         loop {
             let position = self.inbox.range(checked..).position(&wanted);
             if let Some(found) = position.and_then(|index| self.inbox.remove(checked + index)) {
