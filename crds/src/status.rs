@@ -211,6 +211,9 @@ pub struct SiteStatus {
     /// When the peer was last connected. Absent while it is connected.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_contact: Option<Time>,
+    /// When an audit last found that both sites have the same messages. Absent while they differ.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub archives_equal_at: Option<Time>,
     /// The release that the peer has last reported, if this site is its hub.
     #[schemars(length(max = 1024))]
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
-use warren_admin::{ErrorKind, PeerSite, Problem, Recovery, Severity, SiteState, SourceState, Status};
+use warren_admin::{ErrorKind, PeerSummary, Problem, Recovery, Severity, SiteState, SourceState, Status};
 use warren_crds::status::{MucServiceStatus, ProblemSeverity, RecoveryStatus, ServiceProblem, SiteStatus};
 
 use crate::build::ServiceKey;
@@ -182,7 +182,7 @@ async fn poll(
 /// Accepts a change of a site after two consecutive polls agree on it, so that a reconnection causes no status write.
 fn confirm_sites(status: &Status, previous: &mut Sites, confirmed: &mut Sites) {
     let known = status.peers.iter().filter(|peer| peer.site.state != SiteState::Unknown);
-    let current: Sites = known.map(|peer| (peer.domain.clone(), convert_site(&peer.site))).collect();
+    let current: Sites = known.map(|peer| (peer.domain.clone(), convert_site(peer))).collect();
     confirmed.retain(|domain, _| current.contains_key(domain));
     for (domain, site) in &current {
         if previous.get(domain) == Some(site) {
@@ -201,13 +201,15 @@ fn convert_recovery(recovery: &Recovery) -> RecoveryStatus {
     }
 }
 
-fn convert_site(site: &PeerSite) -> SiteStatus {
+fn convert_site(peer: &PeerSummary) -> SiteStatus {
+    let site = &peer.site;
     // The API server keeps whole seconds, and a fraction would make each status differ from the stored one.
     let time = |time: Timestamp| Timestamp::from_second(time.as_second()).ok().map(Time);
     SiteStatus {
         state: format!("{:?}", site.state),
         expires: site.expires.and_then(time),
         last_contact: if site.state == SiteState::Connected { None } else { site.last_contact.and_then(time) },
+        archives_equal_at: peer.archives.all_equal_at().and_then(time),
         version: site.version().map(sanitise_message),
         problem_summary: (!site.problems().is_empty()).then(|| sanitise_message(&site.problem_summary())),
     }

@@ -220,6 +220,7 @@ impl FaultInjection {
                 room_not_moved: injection == Some(Self::RoomNotMoved),
                 ban_not_forwarded: injection == Some(Self::BanNotForwarded),
                 any_site_acts_for_owner: injection == Some(Self::AnySiteActsForOwner),
+                sync_skips_messages: false,
                 recovered_twice: injection == Some(Self::RecoveredTwice),
                 removed_text_served: injection == Some(Self::RemovedTextServed),
                 access_not_recovered: injection == Some(Self::AccessNotRecovered),

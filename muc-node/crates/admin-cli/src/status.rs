@@ -293,6 +293,11 @@ impl Report<'_> {
         if *backlog > 0 {
             let _ = write!(text, ", backlog {backlog}, lag {}", Age::from_millis(peer.lag_millis));
         }
+        if peer.archives.differ() {
+            text.push_str(", archives differ");
+        } else if let Some(time) = peer.archives.equal_at {
+            let _ = write!(text, ", archives found equal {} ago", Age::between(time, self.now));
+        }
         let works = match site.state {
             SiteState::Invited => true,
             SiteState::Offline | SiteState::Refused | SiteState::Expired | SiteState::Revoked => false,

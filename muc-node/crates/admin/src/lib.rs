@@ -30,7 +30,7 @@ pub use self::reply::{
 pub use self::request::{Access, Request};
 pub use self::size::ByteSize;
 pub use self::status::{
-    Certificate, Connection, Direction, Encoding, FileStatus, NodeStatus, PeerFileStatus, PeerLink, PeerSite,
+    Archives, Certificate, Connection, Direction, Encoding, FileStatus, NodeStatus, PeerFileStatus, PeerLink, PeerSite,
     PeerSummary, Peering, PeeringState, Problem, ReportedProblem, Severity, SiteReport, SiteState, Status, StoreStatus,
 };
 

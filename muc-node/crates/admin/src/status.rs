@@ -204,6 +204,49 @@ pub struct PeerSummary {
     /// The peer's part in a fleet with a standby hub.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub standby: Option<crate::StandbyPart>,
+    /// The results of the audits of the shared rooms.
+    pub archives: Archives,
+}
+
+/// What the audits with a peer have found, in one room or in all.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Archives {
+    /// The number of audited rooms.
+    pub audited: u64,
+    /// The number of rooms in which an audit or a comparison is running.
+    pub running: u64,
+    /// The time of the latest audit that found equal archives.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub equal_at: Option<Timestamp>,
+    /// The number of the peer's messages that this site lacks, and that only a recovery can fetch.
+    pub missing: u64,
+    /// The number of rooms in which the peer lacked messages at the last audit.
+    pub incomplete_on_peer: u64,
+    /// The number of messages that audits have fetched since the rooms were loaded.
+    pub repaired: u64,
+}
+
+impl Archives {
+    /// Adds the results of other rooms.
+    pub fn merge(&mut self, other: Self) {
+        self.audited += other.audited;
+        self.running += other.running;
+        self.equal_at = self.equal_at.max(other.equal_at);
+        self.missing += other.missing;
+        self.incomplete_on_peer += other.incomplete_on_peer;
+        self.repaired += other.repaired;
+    }
+
+    /// Whether either site is known to lack messages.
+    pub fn differ(&self) -> bool {
+        self.missing > 0 || self.incomplete_on_peer > 0
+    }
+
+    /// Like [`Self::equal_at`], but `None` while any room is known to differ.
+    pub fn all_equal_at(&self) -> Option<Timestamp> {
+        if self.differ() { None } else { self.equal_at }
+    }
 }
 
 impl PeerSummary {
@@ -435,6 +478,9 @@ pub struct Peering {
     /// The connections to the remote room's site, which all peerings with that site share.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub link: Option<PeerLink>,
+    /// The result of the audits.
+    #[serde(default)]
+    pub archives: Archives,
 }
 
 /// Which room of a [`Peering`] joins the other.

@@ -36,6 +36,25 @@ pub struct PeeringHealth<'a> {
     pub clock_offset_ms: i64,
     /// Set if one of the rooms lacks messages of the other.
     pub gap: Option<GapStatus>,
+    /// What the room knows about differences between the two archives.
+    pub archive: ArchiveStatus,
+}
+
+/// The results of the comparisons of one room's archive with a peer's.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ArchiveStatus {
+    /// Whether the last sync has negotiated the audit.
+    pub is_audited: bool,
+    /// Whether an audit or a comparison is running.
+    pub is_running: bool,
+    /// When an audit last found that neither room lacks a message.
+    pub equal_at: Option<UnixMs>,
+    /// The number of the peer's entries that this room lacks, and can take only in a recovery.
+    pub missing: u64,
+    /// Whether the peer lacked entries at the last audit, or has not yet learned of its loss.
+    pub is_peer_incomplete: bool,
+    /// The number of messages that audits have fetched since the room was loaded.
+    pub repaired: u64,
 }
 
 /// An event that concerns the federation with one remote room.
@@ -49,6 +68,8 @@ pub enum PeeringEvent {
     Gap(GapDirection, Gap),
     /// This room has stopped fetching a file from the remote room.
     TransferFailed(TransferFailure),
+    /// An audit has fetched this many messages that the room lacked.
+    Repaired(u64),
 }
 
 /// Estimates the serialised size of a received stanza, which the parser does not keep.

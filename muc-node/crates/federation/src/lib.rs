@@ -39,7 +39,7 @@ use gap::MAX_UNREACHED_ROOMS;
 
 pub use clock::{ClockSignal, DELAY_THRESHOLD, PeerClock, is_plausible_timestamp, origin_time};
 pub use gap::{Gap, GapCause, GapDirection, GapStatus, Missed};
-pub use health::{PeeringEvent, PeeringHealth, received_bytes};
+pub use health::{ArchiveStatus, PeeringEvent, PeeringHealth, received_bytes};
 pub use peering::Event;
 pub use policy::{Policy, peers_for_user};
 pub use reason::{JoinRefusal, Loss, PeeringReason};

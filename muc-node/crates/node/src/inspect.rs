@@ -84,6 +84,11 @@ impl Node {
         self.recovery.is_needed()
     }
 
+    /// Whether a room of this node lacks messages that a peer has, and that only a recovery can fetch.
+    pub fn lacks_messages(&self) -> bool {
+        self.site().recovery.is_none() && self.peerings().any(|peering| peering.archive.missing > 0)
+    }
+
     /// Whether this node acts for the whole site.
     pub fn is_leader(&self) -> bool {
         self.cluster.is_leader()

@@ -50,6 +50,9 @@ pub enum RoomCommand {
     /// Fetches one of the room's files from another site, although it exceeds a link's size limit or an earlier
     /// transfer has failed. The file's record changes shortly after the response.
     FetchFile(FileId),
+    /// Starts to audit the archive against the peers at the site with this domain. The health of the peerings shows
+    /// the result.
+    Audit(String),
 }
 
 /// A message from a webhook whose token the caller has checked.

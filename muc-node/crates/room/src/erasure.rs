@@ -193,8 +193,14 @@ impl Erasure {
         match &mut payload {
             Payload::Message(message) if is_by_user => {
                 let (id, origin) = (message.id.take(), message.origin.take());
-                *message =
-                    Message { id, origin, early: message.early, recovered: message.recovered, ..Message::default() };
+                *message = Message {
+                    id,
+                    origin,
+                    early: message.early,
+                    recovered: message.recovered,
+                    late: message.late,
+                    ..Message::default()
+                };
                 if row.kind == LogKind::Subject {
                     message.content = El::new("subject").to_bytes().to_vec().into();
                 } else {

@@ -63,6 +63,6 @@ pub use warren_federation::files::TransferFailure;
 pub use warren_federation::sharing::copy::{self, on_demand_upstream};
 pub use warren_federation::wire::is_peer_join;
 pub use warren_federation::{
-    CopyKind, Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth, PeeringReason,
-    Retry, received_bytes, versioned,
+    ArchiveStatus, CopyKind, Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth,
+    PeeringReason, Retry, received_bytes, versioned,
 };

@@ -69,10 +69,12 @@ pub struct Message {
     /// The message overtook older ones on its way from another site. A [`Turn`] follows when those have arrived.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub early: bool,
-    /// The room has fetched the message from a peer's archive. It is shown among the messages of its time, and is not
-    /// sent as a new one.
+    /// The room has fetched the message from a peer's archive. Other peers fetch it too, outside the sequence.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub recovered: bool,
+    /// The occupants have got this recovered message like a delayed one, and the archive shows it where it is stored.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub late: bool,
     /// When the message was written according to this site's clock, if a site on its route has a different time. The
     /// row keeps the origin's time, to which an erasure refers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -84,6 +86,13 @@ pub struct Message {
     /// empty if `content` has no `@`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub mentions: Option<Vec<Mention>>,
+}
+
+impl Message {
+    /// Whether the message was added to the archive among those of its time, and not sent to the occupants.
+    pub fn is_silent(&self) -> bool {
+        self.recovered && !self.late
+    }
 }
 
 /// A session joined.

@@ -312,7 +312,7 @@ impl RoomView<'_> {
             .into_iter()
             .rev()
             .filter(|logged| after < logged.row.seq && logged.row.seq < before && logged.archived_at() >= oldest)
-            .filter(|logged| after == Seq(0) || !logged.is_recovered())
+            .filter(|logged| after == Seq(0) || !logged.is_silent())
             .take(limits.max_stanzas())
             .filter_map(|logged| match &logged.payload {
                 Payload::Message(message) => Some(self.render_message(logged, message, true)),
@@ -346,7 +346,7 @@ impl RoomView<'_> {
         match (&logged.payload, &row.jid) {
             // A retracted message is not resent. The retraction is a later row of the log, so clients that already have
             // the message still learn of it.
-            (Payload::Message(message), _) if message.retracted.is_some() || message.recovered => SmallVec::new(),
+            (Payload::Message(message), _) if message.retracted.is_some() || message.is_silent() => SmallVec::new(),
             (Payload::Message(message), _) => one(self.render_message(logged, message, false)),
             (Payload::Config(change), _) => one(render_config_notice(self.info, &change.codes)),
             (Payload::Join(join), Some(jid)) if !join.again => {

@@ -367,7 +367,7 @@ impl Room {
 
     /// The health of each peering, as administrators see it.
     pub fn peering_health(&self) -> impl Iterator<Item = PeeringHealth<'_>> {
-        self.federation.health(self.info.jid())
+        self.federation.health(self.info.jid(), &self.peer_features)
     }
 
     /// Whether this is a copy that has lost its connection to the original room.

@@ -86,6 +86,10 @@ pub(super) fn fetch_file(id: FileId) -> RoomCall<Impact> {
     change(RoomCommand::FetchFile(id))
 }
 
+pub(super) fn audit(domain: &str) -> RoomCall<Impact> {
+    change(RoomCommand::Audit(domain.to_owned()))
+}
+
 pub(super) fn in_room<R>(room: &BareJid, call: RoomCall<R>) -> NodeCall<R> {
     Call { command: Command::Room(room.clone(), call.command), decode: call.decode }
 }

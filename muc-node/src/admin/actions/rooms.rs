@@ -116,3 +116,8 @@ pub(crate) async fn post(context: &Arc<Context>, room: &BareJid, post: Post) -> 
 pub(crate) async fn fetch_file(context: &Arc<Context>, room: &BareJid, id: FileId) -> Result<(), Error> {
     in_room(context, room, calls::fetch_file(id)).await.map(drop)
 }
+
+/// Has a room start to audit its archive against the site `domain`.
+pub(crate) async fn audit(context: &Arc<Context>, room: &BareJid, domain: &str) -> Result<(), Error> {
+    in_room(context, room, calls::audit(domain)).await.map(drop)
+}

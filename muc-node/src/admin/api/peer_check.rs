@@ -1,5 +1,7 @@
 //! The call `peer check`: tests the way to one peer step by step, and stops at the first step that fails.
 
+mod archives;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,7 +20,7 @@ use crate::admin::status::links::{PROFILE_REMEDY, profile_mismatch};
 use crate::driver::probe::{Observation, Response};
 use crate::link::s2s::failures::Stage;
 
-const STEPS: [&str; 5] = ["address", "connection", "authentication", "clock", "rooms"];
+const STEPS: [&str; 6] = ["address", "connection", "authentication", "clock", "rooms", "archives"];
 const NODE_TIMEOUT: Duration = Duration::from_secs(4);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// A request is lost with its connection, so it is repeated at doubling intervals.
@@ -61,7 +63,11 @@ pub(super) async fn run(context: &Arc<Context>, name: String, out: &Sink) -> Res
     let mut verdicts = transport(&peer, &seen);
     if let Some(Response::Peer(time)) = seen.response {
         verdicts.push(clock(time, sent, Timestamp::now()));
-        verdicts.push(rooms(&peer, &settled_peerings(context, &peer).await));
+        let peerings = settled_peerings(context, &peer).await;
+        verdicts.push(rooms(&peer, &peerings));
+        if verdicts.iter().all(|(result, _)| *result != Failed) {
+            verdicts.push(archives::check(context, &peer, &peerings).await?);
+        }
     }
     for (step, (result, message)) in STEPS.into_iter().zip(verdicts) {
         out.send(Reply::CheckStep(CheckStep { step: step.to_owned(), result, message })).await;
@@ -186,13 +192,17 @@ fn clock(time: Option<Timestamp>, sent: Timestamp, received: Timestamp) -> Verdi
     (Failed, format!("the peer's clock is {} s {direction}. Synchronise both sites' clocks", offset.abs().as_secs()))
 }
 
+async fn peerings_with(context: &Arc<Context>, peer: &PeerConfig) -> Vec<Peering> {
+    let (reports, _) = partition(context.on_all(LocalPeerings {}, NODE_TIMEOUT).await, "peerings");
+    let peerings = reports.into_iter().flat_map(|(_, peerings)| peerings);
+    peerings.filter(|peering| peering.peer.domain().as_str() == &*peer.domain).collect()
+}
+
 /// Lists the peerings with the peer. The test may just have opened the connection, so the rooms get time to join.
 async fn settled_peerings(context: &Arc<Context>, peer: &PeerConfig) -> Vec<Peering> {
     let start = Instant::now();
     loop {
-        let (reports, _) = partition(context.on_all(LocalPeerings {}, NODE_TIMEOUT).await, "peerings");
-        let mut peerings: Vec<_> = reports.into_iter().flat_map(|(_, peerings)| peerings).collect();
-        peerings.retain(|peering| peering.peer.domain().as_str() == &*peer.domain);
+        let mut peerings = peerings_with(context, peer).await;
         let patience = match peerings.iter().map(|peering| peering.state).max() {
             Some(PeeringState::Idle | PeeringState::Joined | PeeringState::Rejected) => Duration::ZERO,
             Some(_) => peer.timers.ack_timeout,

@@ -131,6 +131,7 @@ fn merge_peer(total: &mut PeerSummary, other: PeerSummary) {
     total.joined += other.joined;
     total.backlog += other.backlog;
     total.lag_millis = total.lag_millis.max(other.lag_millis);
+    total.archives.merge(other.archives);
     total.bytes_sent += other.bytes_sent;
     total.bytes_received += other.bytes_received;
     total.link = total.link.into_iter().chain(other.link).reduce(PeerLink::merge);

@@ -86,6 +86,7 @@ fn encode_peers(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Re
     let ages =
         peers.iter().map(|peer| (peer_label(peer), Duration::from_millis(peer.summary.lag_millis).as_secs_f64()));
     gauges(to, ("peer_backlog_age", Some(Unit::Seconds)), "Age of the oldest unacknowledged entry", ages)?;
+    encode_audits(to, peers)?;
     let mut bytes = |name, help, value: fn(&PeerSummary) -> u64| {
         let mut metric = to.encode_descriptor(name, help, Some(&Unit::Bytes), MetricType::Counter)?;
         peers.iter().try_for_each(|peer| {
@@ -94,6 +95,19 @@ fn encode_peers(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Re
     };
     bytes("peer_sent", "Size of the stanzas sent to the peer's rooms", |peer| peer.bytes_sent)?;
     bytes("peer_received", "Approximate size of the stanzas received from the peer", |peer| peer.bytes_received)
+}
+
+fn encode_audits(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Result {
+    let times = peers.iter().filter_map(|it| Some((peer_label(it), it.summary.archives.all_equal_at()?.as_second())));
+    let help = "When an audit last found equal archives; absent while they differ";
+    gauges(to, ("peer_archives_equal_timestamp", Some(Unit::Seconds)), help, times)?;
+    let missing = peers.iter().map(|peer| (peer_label(peer), peer.summary.archives.missing));
+    gauges(to, ("peer_missing_messages", None), "The peer's messages that only a recovery can fetch", missing)?;
+    let help = "Messages that audits have fetched from the peer";
+    let mut metric = to.encode_descriptor("peer_repaired_messages", help, None, MetricType::Counter)?;
+    peers.iter().try_for_each(|peer| {
+        metric.encode_family(&peer_label(peer))?.encode_counter::<NoLabelSet, _, u64>(&peer.repaired, None)
+    })
 }
 
 fn encode_peer_links(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Result {

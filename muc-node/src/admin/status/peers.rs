@@ -4,13 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use warren_admin::{Direction, PeerSummary, Peering, PeeringState};
+use warren_admin::{Archives, Direction, PeerSummary, Peering, PeeringState};
 use warren_egress::OutageKind;
 use warren_model::conversation::is_conversation;
 use warren_model::{Pairing, PeerConfig, PeeringStatus, Vouch};
 use warren_node::Node;
 use warren_node::monitor::{GapTotals, Histogram};
-use warren_room::{GapDirection, GapStatus, JoinRefusal, PeeringHealth, PeeringReason, Site};
+use warren_room::{ArchiveStatus, GapDirection, GapStatus, JoinRefusal, PeeringHealth, PeeringReason, Site};
 
 use super::domains::{Domains, Outage};
 use super::problems::{Finding, Reason};
@@ -37,6 +37,8 @@ pub(crate) struct PeerSample {
     pub states: BTreeMap<PeeringState, u64>,
     pub lag: Histogram,
     pub gaps: [GapTotals; 2],
+    /// The messages that audits have fetched since the node started.
+    pub repaired: u64,
     findings: Vec<Finding>,
 }
 
@@ -59,8 +61,21 @@ pub(crate) fn peerings(node: &Node) -> Vec<Peering> {
         bytes_sent: peering.bytes_sent,
         bytes_received: peering.bytes_received,
         link: None,
+        archives: archives(peering.archive, node.site()),
     };
     node.peerings().map(convert).collect()
+}
+
+fn archives(status: ArchiveStatus, site: &Site) -> Archives {
+    Archives {
+        audited: status.is_audited.into(),
+        running: status.is_running.into(),
+        equal_at: status.equal_at.and_then(timestamp),
+        // An open recovery may still fetch them, and has its own report.
+        missing: if site.recovery.is_some() { 0 } else { status.missing },
+        incomplete_on_peer: status.is_peer_incomplete.into(),
+        repaired: status.repaired,
+    }
 }
 
 fn state_of(peering: &PeeringHealth<'_>) -> PeeringState {
@@ -112,6 +127,7 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
         if let Some(traffic) = node.monitor().traffic(domain) {
             (sample.summary.bytes_sent, sample.summary.bytes_received) = (traffic.bytes_sent, traffic.bytes_received);
             (sample.lag, sample.gaps) = (traffic.lag.clone(), traffic.gaps);
+            sample.repaired = traffic.repaired;
         }
         sample.summary.site.state =
             site_state::unpaired(link, domain).unwrap_or_else(|| site_state::of_link(config, &sample.summary));
@@ -186,6 +202,8 @@ impl<'a> Tally<'a> {
         summary.joined += u64::from(state == PeeringState::Joined);
         summary.backlog += peering.backlog;
         summary.lag_millis = summary.lag_millis.max(millis(lag));
+        let archives = archives(peering.archive, site);
+        summary.archives.merge(archives);
         *self.sample.states.entry(state).or_default() += 1;
         if peering.clock_offset_ms.abs() > self.clock_offset_ms.abs() {
             self.clock_offset_ms = peering.clock_offset_ms;
@@ -200,6 +218,9 @@ impl<'a> Tally<'a> {
         });
         if has_gap {
             self.add_problem(peering, Reason::MessagesMissing, false);
+        }
+        if archives.missing > 0 {
+            self.add_problem(peering, Reason::RecoveryNeeded, false);
         }
         if let Some((reason, is_severe)) = self.classify(&peering, lag, site) {
             self.add_problem(peering, reason, is_severe);
@@ -290,6 +311,12 @@ impl<'a> Tally<'a> {
             let cause = match reason {
                 Reason::PeerLagging => "the peer is slow to acknowledge messages".to_owned(),
                 Reason::MessagesMissing => describe_gap(example.gap).to_owned(),
+                Reason::RecoveryNeeded => {
+                    format!(
+                        "this site lacks {} of the peer's messages, and may not take them unasked",
+                        example.archive.missing
+                    )
+                }
                 _ => example.reason.to_string(),
             };
             let others = if has_others { "; other rooms are affected too" } else { "" };
@@ -339,6 +366,10 @@ fn remedy(reason: Reason) -> &'static str {
         Reason::MessagesMissing => {
             "The notice in the room gives the period, and the node's log gives the cause. If a site has lost its \
              store, run `recover` there. The warning ends when the messages arrive, or else after a day."
+        }
+        Reason::RecoveryNeeded => {
+            "Run `recover`. It fetches the messages, or names the site to trust. To do without them, then run \
+             `recover --end`."
         }
         Reason::PeerLagging => {
             "Check the peer's load and the bandwidth to it. If the link is slow, set profile: Auto on both sites."

@@ -124,6 +124,7 @@ fn peer_status(
             bytes_received: 0,
             clock_offset_ms: 0,
             gap: None,
+            archive: warren_room::ArchiveStatus::default(),
         };
         tally.add(peering, &site, Duration::from_mins(1));
     }
@@ -176,6 +177,7 @@ fn peer_clock_is_reported_if_it_differs_by_more_than_ten_seconds() {
             bytes_received: 0,
             clock_offset_ms,
             gap: None,
+            archive: warren_room::ArchiveStatus::default(),
         };
         let mut tally = Tally::new(&config);
         tally.add(peering, &Site::default(), Duration::ZERO);

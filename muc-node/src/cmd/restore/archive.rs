@@ -270,6 +270,7 @@ impl ExportedMessage {
             early: false,
             written_at: None,
             recovered: false,
+            late: false,
             mentions: None,
             files: files.clone(),
             origin,

@@ -77,7 +77,7 @@ impl World {
 
     fn recover_if_needed(&mut self, site: usize, id: &str) {
         let mut processes = self.sites[site].nodes.iter().filter_map(|slot| slot.process.as_ref());
-        if processes.any(|process| process.node.has_detected_loss())
+        if processes.any(|process| process.node.has_detected_loss() || process.node.lacks_messages())
             && let Some(leader) = self.leader(site)
         {
             self.trace.line(self.now, || format!("site {site}: the status asks for a RECOVERY"));

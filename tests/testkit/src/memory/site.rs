@@ -23,6 +23,7 @@ use warren_store::{
 use warren_xmpp::direct::Delivery;
 use warren_xmpp::{Decoder, Event, Limits, Stanza, ns};
 
+use crate::rng::Rng;
 use crate::story::SiteDecl;
 
 /// A stanza that a site sends.
@@ -44,6 +45,8 @@ pub struct MemorySite {
     node_count: usize,
     /// Selects the writes that never reach the store, as if the site had crashed before them.
     pub loses_write: fn(&Work) -> bool,
+    /// Whether a single node starts with a random step of the epoch, as a real process does.
+    pub has_random_epochs: bool,
     /// The push notifications that the nodes have requested.
     pub pushes: Vec<PushRequest>,
 }
@@ -73,6 +76,7 @@ impl MemorySite {
             starts: 0,
             node_count,
             loses_write: |_| false,
+            has_random_epochs: false,
             pushes: Vec::new(),
         }
     }
@@ -110,7 +114,8 @@ impl MemorySite {
 
     fn start_single_node(&mut self, now: Now) -> Result<()> {
         self.starts += 1;
-        let incarnation = Incarnation(u128::from(self.starts));
+        let random = if self.has_random_epochs { Rng::new(self.starts).below(1 << 28) } else { 0 };
+        let incarnation = Incarnation(u128::from(random) << 100 | u128::from(self.starts));
         let Ownership { epoch, lane, .. } = self.store.take_over(incarnation, now.wall)?;
         let stored = StoredState::read(&mut self.store)?;
         self.start_node(incarnation, lane, Some(epoch), stored, now)

@@ -5,6 +5,7 @@
 mod behaviours;
 mod crowds;
 mod histories;
+mod narrow;
 mod returning;
 mod stories_core;
 mod trees;

@@ -6,7 +6,7 @@
 //! both set, 800 seeds run, starting at 7.
 
 mod duplex;
-mod files;
+pub mod files;
 mod gaps;
 mod link;
 mod link_timers;
@@ -18,7 +18,7 @@ mod sharing;
 mod standby;
 mod summary;
 mod syncs;
-mod world;
+pub mod world;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -37,7 +37,7 @@ pub enum PeerCommand {
     Invite(InviteArgs),
     /// At the new site: connect to the hub that has issued a pairing code
     Join(JoinArgs),
-    /// Test a peer's address, connection, authentication, clock and rooms
+    /// Test a peer's address, connection, authentication, clock, rooms and archives
     ///
     /// Stops at the first step that fails, and then exits with 1.
     Check {

@@ -37,9 +37,14 @@ impl Comparison {
     }
 
     /// Takes the next range that may differ and does not end before `since`, with its local digest and size.
-    pub fn next_range(&mut self, index: &Index, since: UnixMs) -> Option<(Range, u64, usize)> {
+    pub fn next_range(
+        &mut self,
+        index: &Index,
+        since: UnixMs,
+        is_compared: impl Fn(&Item) -> bool,
+    ) -> Option<(Range, u64, usize)> {
         std::iter::from_fn(|| self.0.pop()).find_map(|(range, theirs)| {
-            let (digest, count) = digest(index.range(range));
+            let (digest, count) = digest(index.range(range).filter(|(_, item)| is_compared(item)));
             (theirs != Some(digest) && range.1.0 >= since).then_some((range, digest, count))
         })
     }

@@ -19,7 +19,7 @@ pub type Key = u64;
 pub type Point = (UnixMs, Key);
 
 /// The points from the first, inclusively, to the second, exclusively.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Range(pub Point, pub Point);
 
 impl Range {

@@ -16,6 +16,7 @@ use warren_model::files::FileId;
 use warren_model::{LogKind, UnixMs};
 use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter, ns};
 
+use super::audit::{Check, CheckId};
 use super::index::{Key, Range, State, hash};
 use crate::ids::may_be_issued_by;
 use crate::{Version, wire};
@@ -43,6 +44,10 @@ pub enum Signal {
     /// The sender has recovered entries in this range.
     Changed(Version, Range),
     Noted(Version),
+    Check(Check),
+    /// The receiver of the check has compared the archives, if they differed. The range covers its messages from the
+    /// sender in that case. The flag is set if the receiver lacks nothing.
+    Checked(CheckId, Option<Range>, bool),
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -57,6 +62,9 @@ pub enum Request {
         /// The source should no longer wait for the peering.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         no_wait: bool,
+        /// Covers only the messages that the source has logged since it supports the audit.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        audit: bool,
     },
     Fetch(Vec<Key>),
     /// Asks a hub or its standby since when each site may read the room.

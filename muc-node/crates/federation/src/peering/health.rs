@@ -162,6 +162,7 @@ impl<S: Default> Peering<S> {
             bytes_received,
             clock_offset_ms: if self.row.state == PeeringState::Up { self.clock.offset_ms() } else { 0 },
             gap: self.gaps.gap_status(),
+            archive: crate::ArchiveStatus::default(),
         }
     }
 

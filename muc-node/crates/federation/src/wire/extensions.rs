@@ -4,6 +4,7 @@ use warren_model::UnixMs;
 use warren_xmpp::{ChildRef, El};
 
 use crate::Version;
+use crate::archive::CheckId;
 
 /// One side's offer.
 #[expect(clippy::struct_excessive_bools, reason = "each is one attribute")]
@@ -31,6 +32,8 @@ pub struct Extensions {
     pub time: Option<UnixMs>,
     /// Announcements have versions, and the sender's are outdated up to this one.
     pub versions: Option<Version>,
+    /// The rooms audit their archives, and this is the latest check that the sender has received.
+    pub audit: Option<CheckId>,
 }
 
 impl Extensions {
@@ -48,6 +51,7 @@ impl Extensions {
             pause: flag("pause"),
             time: element.attr("t").and_then(|t| t.parse().ok()),
             versions: element.attr("versions").and_then(|floor| floor.parse().ok()),
+            audit: element.attr("audit").and_then(|id| id.parse().ok()),
         }
     }
 
@@ -64,6 +68,7 @@ impl Extensions {
             .attr_opt("pause", self.pause.then_some("true"))
             .attr_opt("t", self.time.map(|time| time.to_string()))
             .attr_opt("versions", self.versions.map(|floor| floor.to_string()))
+            .attr_opt("audit", self.audit.map(|id| id.to_string()))
     }
 }
 

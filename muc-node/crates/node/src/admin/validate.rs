@@ -60,6 +60,7 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
         | RoomCommand::Unban(_)
         | RoomCommand::Erase(_)
         | RoomCommand::FetchFile(_)
+        | RoomCommand::Audit(_)
         | RoomCommand::Delivery(_) => Ok(()),
     }
 }

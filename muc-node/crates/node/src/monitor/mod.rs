@@ -62,6 +62,8 @@ pub struct PeerTraffic {
     pub lag: Histogram,
     /// The gaps in each direction, indexed by [`warren_room::GapDirection`].
     pub gaps: [GapTotals; 2],
+    /// The messages that audits have fetched from the peer.
+    pub repaired: u64,
 }
 
 /// The messages that retention has deleted before they reached the other site.
@@ -229,6 +231,12 @@ impl Monitor {
                 {
                     let GapTotals { gaps, messages } = &mut peer.traffic.gaps[*direction as usize];
                     (*gaps, *messages) = (*gaps + 1, messages.saturating_add(gap.messages));
+                }
+            }
+            PeeringEvent::Repaired(messages) => {
+                tracing::warn!(%room, peer = %remote, messages, "an audit fetched messages that the room lacked");
+                if let Some(peer) = self.peer(domain, site) {
+                    peer.traffic.repaired += messages;
                 }
             }
             PeeringEvent::TransferFailed(failure) => {

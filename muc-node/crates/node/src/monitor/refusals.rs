@@ -40,6 +40,7 @@ impl Refusal {
             waiting_since: None,
             clock_offset_ms: 0,
             gap: None,
+            archive: warren_room::ArchiveStatus::default(),
             bytes_sent: 0,
             bytes_received: 0,
         }

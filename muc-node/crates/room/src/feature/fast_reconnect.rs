@@ -181,7 +181,7 @@ impl Reconnects {
             let row = &logged.row;
             match &logged.payload {
                 Payload::Message(message)
-                    if row.kind == LogKind::Message && message.retracted.is_none() && !message.recovered =>
+                    if row.kind == LogKind::Message && message.retracted.is_none() && !message.is_silent() =>
                 {
                     missed.messages += 1;
                 }

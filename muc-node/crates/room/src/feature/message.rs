@@ -128,6 +128,7 @@ pub(crate) fn log_local_message(
                 retracted: None,
                 early: false,
                 recovered: false,
+                late: false,
                 written_at: None,
                 files: attachment::uploads(room.info.site(), user, content, kind),
                 mentions,
@@ -158,7 +159,10 @@ pub(crate) fn broadcast_message(room: &mut Room, logged: &Arc<DecodedRow>) {
         let text = room.view().render_message(logged, message, false);
         room.broadcast(Some(logged.row.seq), text);
     }
-    room.federation().sequence().federate_row(logged);
+    // A peer pulls the recovered messages that it lacks.
+    if !logged.is_recovered() {
+        room.federation().sequence().federate_row(logged);
+    }
 }
 
 /// Removes the elements that only a room may add to a message, and any `<delay/>`, which could forge the send time or

@@ -8,6 +8,7 @@
 //! [`warren_federation::archive`], and fetches what differs. An interrupted pull starts again, because the digests then
 //! skip what is already stored.
 //!
+//! - `audit`, `tally`, `holes`: find out when to compare
 //! - `inventory`: which rooms a site holds for a recovering peer
 //! - `index`: builds a summary of the whole log in memory
 //! - `pull`, `session`: the stored progress for one source, and the running comparison
@@ -20,6 +21,8 @@
 mod accept;
 mod access;
 mod announce;
+mod audit;
+mod holes;
 mod ids;
 mod index;
 mod inventory;
@@ -27,6 +30,7 @@ mod maintenance;
 mod pull;
 mod serve;
 mod session;
+mod tally;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -40,6 +44,7 @@ use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, Stanza, StanzaError};
 
 use announce::Announcer;
+use audit::Audits;
 use maintenance::Maintenance;
 use pull::Pull;
 use serve::Job;
@@ -73,6 +78,9 @@ pub(super) enum Gate {
 #[derive(Debug, PartialEq, Eq)]
 enum Purpose {
     Index,
+    /// The next page for a check to or from this peer.
+    Tally(BareJid, tally::Side),
+    Holes,
     /// The entries that the site with this domain has requested.
     Serve(Box<str>),
     /// An entry that this source has removed.
@@ -101,10 +109,9 @@ pub(super) struct Recoveries {
     /// Limits the entries that each site has the room compare.
     comparisons: BTreeMap<Box<str>, Gcra>,
     announcer: Announcer,
+    audits: Audits,
     maintenance: Maintenance,
     reads: BTreeMap<ReadId, Read>,
-    /// An entry that a source was not trusted to supply has arrived through a peering.
-    has_outdated_refusals: bool,
     last_request: u64,
     due: Option<Duration>,
 }
@@ -112,11 +119,11 @@ pub(super) struct Recoveries {
 impl Recoveries {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
         let announcer = Announcer::restore(rows).next().map(|(_, announcer)| announcer).unwrap_or_default();
-        Self { pulls: Pull::restore(rows).collect(), announcer, ..Self::default() }
+        Self { pulls: Pull::from_records(rows), announcer, audits: Audits::restore(rows), ..Self::default() }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.due
+        self.due.into_iter().chain(self.audits.due).min()
     }
 
     pub(super) fn is_reading(&self) -> bool {
@@ -139,7 +146,7 @@ impl Recoveries {
                 self.pulls.get_mut(peer).into_iter().for_each(Pull::review);
                 return self.announcer.retry(peer);
             }
-            PeerEvent::Resumed => return,
+            PeerEvent::Resumed => return self.audits.review(),
         };
         let pulls = self.pulls.iter_mut().filter(|(source, _)| source.domain().as_str() == site);
         pulls.filter_map(|(_, pull)| pull.session.as_mut()).for_each(Session::hurry);
@@ -189,6 +196,8 @@ impl Recovery<'_> {
             Some(Signal::Request(number, request)) => self.queue_archive_request(peer, number, request),
             Some(Signal::Changed(version, period)) => self.handle_changed_archive(peer, version, period),
             Some(Signal::Noted(version)) => self.handle_noted_change(peer, version),
+            Some(Signal::Check(check)) => self.handle_check(peer, check),
+            Some(Signal::Checked(id, range, is_complete)) => self.handle_checked(peer, id, range, is_complete),
             Some(Signal::Response(..)) | None => {}
         }
         true
@@ -196,6 +205,7 @@ impl Recovery<'_> {
 
     /// Does all work that is due. Called after each input.
     pub(super) fn continue_recovery(&mut self) {
+        self.continue_audits();
         let recoveries = &mut self.room.peer_features.recoveries;
         if recoveries.due.take().is_none()
             && recoveries.jobs.is_empty()
@@ -211,15 +221,14 @@ impl Recovery<'_> {
         self.announce_due_changes();
         self.maintain_recovered_entries();
         self.maintain_index();
-        if std::mem::take(&mut self.recoveries().has_outdated_refusals) {
-            self.review_refusals();
-        }
     }
 
     pub(crate) fn on_recovery_read(&mut self, id: ReadId, answer: QueryResult) {
         let Some(Read { purpose, rewrites }) = self.recoveries().reads.remove(&id) else { return };
         match (purpose, answer) {
             (Purpose::Index, answer) => self.on_index_read(answer),
+            (Purpose::Tally(peer, side), QueryResult::Log(rows)) => self.on_tally_read(&peer, side, rows),
+            (Purpose::Holes, QueryResult::RowSizes(rows)) => self.on_positions_read(&rows),
             (Purpose::Files(source, through), QueryResult::Files(files)) => {
                 self.count_recovered_files(&source, through, &files);
             }

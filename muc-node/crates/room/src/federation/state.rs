@@ -139,11 +139,19 @@ impl FederationState {
     }
 
     /// The health of each peering of the local room `room`.
-    pub(crate) fn health<'a>(&'a self, room: &'a BareJid) -> impl Iterator<Item = PeeringHealth<'a>> {
+    pub(crate) fn health<'a>(
+        &'a self,
+        room: &'a BareJid,
+        features: &'a super::PeerFeatures,
+    ) -> impl Iterator<Item = PeeringHealth<'a>> {
         self.peerings().map(move |(peer, peering)| {
             let health = peering.health(room);
             let pending = self.continuity.awaits_messages_missed_by(peer).then_some(GapStatus::Pending);
-            PeeringHealth { gap: pending.or(health.gap), ..health }
+            PeeringHealth {
+                gap: pending.or(health.gap),
+                archive: features.recoveries.archive_status(self, peer),
+                ..health
+            }
         })
     }
 

@@ -22,6 +22,8 @@ pub struct FaultInjection {
     pub silence_ends_copy: bool,
     /// Sends only the join history to a peer that comes from another upstream room.
     pub failover_skips_backlog: bool,
+    /// Omits every third log entry from a peer's catch-up.
+    pub sync_skips_messages: bool,
     /// Lets messages reach a copy that has not yet applied a loss of access.
     pub offer_not_required: bool,
     /// Never moves a ship to the standby hub.

@@ -61,9 +61,14 @@ impl DecodedRow {
         matches!(&self.payload, Payload::Message(message) if message.recovered)
     }
 
+    /// See [`Message::is_silent`].
+    pub fn is_silent(&self) -> bool {
+        matches!(&self.payload, Payload::Message(message) if message.is_silent())
+    }
+
     /// The time under which the archive and the join history list the row.
     pub fn archived_at(&self) -> UnixMs {
-        if self.is_recovered() { self.row.sent_at } else { self.row.at }
+        if self.is_silent() { self.row.sent_at } else { self.row.at }
     }
 
     /// When the row's author wrote it, according to this site's clock.

@@ -176,10 +176,25 @@ impl RoomHarness {
 
     /// Runs the oldest pending read, but leaves it to the caller to deliver the answer.
     pub fn take_next_answer(&mut self) -> Option<Input> {
-        let (read, query) = self.pending_reads.pop_front()?;
+        let (read, mut query) = self.pending_reads.pop_front()?;
+        // Hidden rows must not count against the size of a page.
+        let mut page = None;
+        if let Query::Messages { max, backwards, .. } = &mut query {
+            page = Some((*max, *backwards));
+            *max += self.hidden_rows.len();
+        }
         let mut answer = self.store.run_query(&query);
-        if let QueryResult::Log(rows) = &mut answer {
-            rows.retain(|row| !self.hidden_rows.contains(&row.seq));
+        match &mut answer {
+            QueryResult::Log(rows) => {
+                rows.retain(|row| !self.hidden_rows.contains(&row.seq));
+                match page {
+                    Some((max, true)) => drop(rows.drain(..rows.len().saturating_sub(max))),
+                    Some((max, false)) => rows.truncate(max),
+                    None => {}
+                }
+            }
+            QueryResult::RowSizes(rows) => rows.retain(|row| !self.hidden_rows.contains(&row.seq)),
+            _ => {}
         }
         Some(Input::Answer { read, answer })
     }

@@ -57,6 +57,8 @@ impl Federation<'_> {
     /// this room is a replica, it also recovers the messages that it had sent to its primary room and that still await
     /// confirmation.
     pub(crate) fn resume(&mut self) {
+        let has_peers = self.room.federation.has_peers();
+        self.room.federation.lineage.adopt_unaudited_past(has_peers, &self.room.log, self.room.outbox.now().wall);
         self.room.conversation().reroute_conversation();
         if self.room.federation.has_peers() {
             for logged in self.room.log.history().iter() {
@@ -88,6 +90,7 @@ impl Federation<'_> {
                 self.room.sender().joins().recall_sequence(peer);
                 self.room.sender().joins().adopt_extensions(peer, sync.extensions);
                 self.room.sender().sequence().negotiate_early_copies(peer, sync);
+                self.room.recovery().schedule_audit(peer, sync);
             }
             PeerEvent::Reachable(site) => self.room.sharing().resume_sharing_with(site),
             PeerEvent::Disconnected(peer) => self.room.sender().joins().recall_sequence_if_lost(peer),

@@ -1,6 +1,7 @@
 //! Decides which extensions this room offers in a join or in its response, and applies the result.
 
 use jid::BareJid;
+use warren_federation::archive::CheckId;
 use warren_federation::{Event, Extensions, Site};
 use warren_model::PeeringState;
 
@@ -23,7 +24,17 @@ impl JoinSender<'_> {
             pause: self.offers_pause(peer),
             time: Some(self.now.wall),
             versions: Some(self.room.peer_features.announcements.floor_for(peer, self.now)),
+            audit: self.audit_offer(peer).filter(|_| self.policy().always_joins(peer)),
         }
+    }
+
+    /// A replica follows its primary room, a conversation resends everything by itself, and the peering of a ship with
+    /// the standby ends with the failover.
+    fn audit_offer(&self, peer: &BareJid) -> Option<CheckId> {
+        let is_exempt = self.room.info.is_replica()
+            || self.room.federation.conversation.is_some()
+            || self.policy().is_reserve(peer);
+        (!is_exempt).then(|| self.room.peer_features.recoveries.received_check(peer))
     }
 
     /// What this room offers in its response to a join with these extensions.
@@ -35,6 +46,7 @@ impl JoinSender<'_> {
             pause: join.pause && self.offers_pause(peer),
             time: join.time.and(Some(self.now.wall)),
             versions: join.versions.map(|_| self.room.peer_features.announcements.floor_for(peer, self.now)),
+            audit: join.audit.and(self.audit_offer(peer)),
             ..join
         }
     }
@@ -45,10 +57,15 @@ impl JoinSender<'_> {
         let has_priority_acks =
             extensions.duplex && self.room.info.has_slow_link(peer) && self.room.federation.conversation.is_none();
         let pause = extensions.pause && self.offers_pause(peer);
+        let audit = self.audit_offer(peer).and(extensions.audit);
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             peering.parts.precedence.on_sync_started(pause);
-            peering.extensions =
-                Extensions { files: extensions.files && offers_files(self.room.info.site()), pause, ..extensions };
+            peering.extensions = Extensions {
+                files: extensions.files && offers_files(self.room.info.site()),
+                pause,
+                audit,
+                ..extensions
+            };
             peering.receive.set_priority_acks(has_priority_acks);
         }
     }

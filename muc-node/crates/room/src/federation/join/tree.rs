@@ -133,16 +133,17 @@ impl JoinSender<'_> {
     /// Notifies an upstream peer that it must remove this room's occupants. A Warren peer gets `<gone/>`, and any other
     /// peer gets one unavailable presence per occupant.
     pub(in crate::federation) fn send_gone(&mut self, peer: &BareJid) {
-        self.send_gone_from(peer, self.room.federation.peering(peer).and_then(Peering::answered_number));
+        if self.room.federation.is_warren(peer) || self.room.info.standby() == Some(peer) {
+            self.send_gone_from(peer, self.room.federation.peering(peer).and_then(Peering::answered_number));
+        } else {
+            self.announce_all_leaves(peer);
+        }
     }
 
-    /// Like [`Self::send_gone`], but a Warren peer ignores it unless `sync` is `None` or the number of its current sync.
+    /// Sends `<gone/>`, which the peer ignores unless `sync` is `None` or the number of its current sync.
     pub(super) fn send_gone_from(&mut self, peer: &BareJid, sync: Option<u64>) {
-        if self.room.federation.is_warren(peer) || self.room.info.standby() == Some(peer) {
-            let gone = wire::control_element().child(El::ns("gone", ns::WARREN_FMUC));
-            return self.room.send_control(peer, gone.children(sync.map(Numbering::number_element)));
-        }
-        self.announce_all_leaves(peer);
+        let gone = wire::control_element().child(El::ns("gone", ns::WARREN_FMUC));
+        self.room.send_control(peer, gone.children(sync.map(Numbering::number_element)));
     }
 
     pub(super) fn announce_all_leaves(&mut self, peer: &BareJid) {

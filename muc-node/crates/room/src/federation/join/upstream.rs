@@ -213,6 +213,21 @@ impl Joins<'_> {
         self.on_leave(Some(peer));
     }
 
+    /// A quiet room that is declared on another site may not have noticed that this one has lost their peering. The copy
+    /// of an offered room learns that from the offer.
+    pub(in crate::federation) fn invite_forgotten_peer(&mut self, peer: &BareJid) {
+        let info = &self.room.info;
+        let gets_offers = info.site().peers.get(peer.domain().as_str()).is_none_or(|config| config.offers_rooms);
+        if !self.room.federation.is_peer(peer)
+            && !gets_offers
+            && info.config().owners.user_created.is_none()
+            && !self.policy().is_uplink_candidate(peer)
+            && self.policy().allows_downlink_from(peer)
+        {
+            self.send_resync_request(peer);
+        }
+    }
+
     /// Asks the downstream room to join again, because only a join makes the two rooms resend what the other has
     /// missed.
     pub(in crate::federation) fn send_resync_request(&mut self, peer: &BareJid) {

@@ -1,6 +1,7 @@
 //! Checks the entries that a source supplies, and logs them.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourcePart};
 use serde_bytes::ByteBuf;
@@ -20,8 +21,12 @@ use crate::feature::{
 };
 use crate::federation::presence;
 use crate::federation::sequence::FileSource;
+use crate::mention;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, Entry};
+
+/// An older entry is added to the archive without being shown.
+const MAX_LATE_AGE: Duration = Duration::from_hours(24);
 
 /// Why an entry is not logged.
 enum Omission {
@@ -50,16 +55,23 @@ impl Recovery<'_> {
                 }
                 continue;
             }
-            match self.admit_archived(source, &mut entry) {
+            let ledger = self.room.peer_features.recoveries.audits.ledger(source);
+            if !pull.is_called() && ledger.is_some_and(|ledger| ledger.refusals.covers((entry.time, key))) {
+                continue;
+            }
+            let is_trusted = self.is_trusted_source(source) || entry.time < pull.trusted_before(self.now.wall);
+            match self.admit_archived(source, is_trusted, &mut entry) {
                 Ok(content) => {
                     pull.allowance.count_entry(entry.xml.len());
-                    let logged = self.log_recovered(source, &entry, &content);
+                    let is_late = self.is_late(source, &entry);
+                    let logged = self.log_recovered(source, &entry, &content, is_late);
                     if injected(self.room.hooks.faults().recovered_twice) {
                         entry.id = format!("{}-2", entry.id).into();
-                        self.log_recovered(source, &entry, &content);
+                        self.log_recovered(source, &entry, &content, is_late);
                     }
                     let is_shown = entry.state == State::Intact && content.has("body", ns::CLIENT);
-                    self.note_recovered(source, entry.time, u64::from(is_shown));
+                    self.note_recovered(source, entry.time, u64::from(is_shown && !is_late));
+                    session.fetched_messages += u64::from(entry.state == State::Intact);
                     if let Some(report) = &mut pull.report {
                         report.messages += u64::from(entry.state == State::Intact);
                         if matches!(&logged.payload, Payload::Message(message) if !message.files.is_empty()) {
@@ -67,14 +79,11 @@ impl Recovery<'_> {
                         }
                     }
                 }
-                Err(Omission::Untrusted) if entry.state == State::Intact => {
-                    pull.refuse(key);
-                    // The source may have gained this room's own message after the recovery had ended.
-                    if entry.by == *self.room.info.jid() && self.reveals_loss(source, &entry.id) {
-                        self.room.outbox.push(crate::Effect::LossDetected);
-                    }
+                Err(Omission::Untrusted) if entry.state == State::Intact => pull.count_missing(key, session),
+                Err(Omission::Invalid) if pull.is_called() => {
+                    pull.fail("some of its messages are malformed, or too large for this site");
                 }
-                Err(Omission::Invalid) => pull.fail("some of its messages are malformed, or too large for this site"),
+                Err(Omission::Invalid) => pull.count_missing(key, session),
                 Err(Omission::Unwanted | Omission::Untrusted) => {}
             }
         }
@@ -93,8 +102,17 @@ impl Recovery<'_> {
         }
     }
 
+    /// Whether the occupants are to get the entry like any delayed message. They may have seen one that the site has lost.
+    fn is_late(&self, source: &BareJid, entry: &Archived) -> bool {
+        let intact_since = self.room.peer_features.recoveries.audits.intact_since(source);
+        entry.state == State::Intact
+            && !entry.subject
+            && entry.by != *self.room.info.jid()
+            && intact_since.is_some_and(|since| entry.time >= since.max(self.now.wall.minus(MAX_LATE_AGE)))
+    }
+
     /// Returns the content to log. Applies the removals that this room knows of, and the source does not.
-    fn admit_archived(&self, source: &BareJid, entry: &mut Archived) -> Result<Content, Omission> {
+    fn admit_archived(&self, source: &BareJid, is_trusted: bool, entry: &mut Archived) -> Result<Content, Omission> {
         let info = &self.room.info;
         let index = self.archive_index();
         let authored = entry.client_id.as_deref().zip(entry.author.as_ref());
@@ -115,7 +133,7 @@ impl Recovery<'_> {
             return Err(Omission::Invalid);
         }
         let content = Content::parse(&entry.xml).map_err(|_| Omission::Invalid)?;
-        if !self.is_trusted_source(source) {
+        if !is_trusted {
             self.check_untrusted(source, entry)?;
         } else if entry.by == *info.jid()
             && let Some(nick) = presence::without_alias(&entry.nick, info.jid().domain().as_str())
@@ -127,7 +145,8 @@ impl Recovery<'_> {
         let is_erased = author.is_some_and(|it| self.room.peer_features.erasures.covers(&it.to_bare(), entry.time));
         if is_erased {
             entry.state = State::Erased;
-        } else if index.has_retraction_of(&entry.id, author) && !entry.nick.is_empty()
+        } else if (index.has_retraction_of(&entry.id, author) || retract::is_moderated_by_peer(self.room, &entry.id))
+            && !entry.nick.is_empty()
             || author.is_some_and(|author| retract::corrects_removed_message(self.room, author, &content))
         {
             entry.state = entry.state.max(State::Removed);
@@ -183,7 +202,13 @@ impl Recovery<'_> {
         }
     }
 
-    fn log_recovered(&mut self, source: &BareJid, entry: &Archived, content: &Content) -> Arc<DecodedRow> {
+    fn log_recovered(
+        &mut self,
+        source: &BareJid,
+        entry: &Archived,
+        content: &Content,
+        is_late: bool,
+    ) -> Arc<DecodedRow> {
         let info = &self.room.info;
         let author = if entry.state == State::Erased { None } else { entry.author.as_ref() };
         let file_source = FileSource::Peer { room: source.clone(), announced: entry.files.clone() };
@@ -195,15 +220,26 @@ impl Recovery<'_> {
             written_at: entry.written.map(|time| time.min(self.now.wall)),
             files: file_source.files(info.site(), author, content, entry.kind()),
             recovered: true,
+            late: is_late,
             ..Message::default()
         };
+        if is_late {
+            let mentions = mention::Source { author, peer: Some(source), decided: &[] };
+            message.mentions = mention::decide(self.room.view(), mentions, content, entry.kind());
+        }
         if entry.state != State::Intact {
             self.clear_archived(&mut message, entry.kind(), entry);
         }
         let has_files = !message.files.is_empty();
         let ingress = (entry.by != *info.jid()).then_some(source);
         let low = self.archive_index().low;
-        self.room.federation.recovered.insert(key_of(&entry.id, &entry.by), info.keys().decode(&entry.id), low);
+        let is_hole = self.room.federation.lineage.acked_position(info, &self.room.log, &entry.id).is_some();
+        self.room.federation.recovered.insert(
+            key_of(&entry.id, &entry.by),
+            info.keys().decode(&entry.id),
+            low,
+            is_hole,
+        );
         let logged = self.room.append(Entry {
             jid: author,
             nick: if entry.state == State::Erased { "" } else { &entry.nick },
@@ -212,7 +248,9 @@ impl Recovery<'_> {
             sent_at: Some(entry.time),
             ..Entry::new(entry.kind(), Payload::Message(message))
         });
-        self.place_recovered(&logged);
+        if !is_late {
+            self.place_recovered(&logged);
+        }
         self.room.peer_features.status.on_logged(&logged);
         if has_files && !injected(self.room.hooks.faults().files_not_recovered) {
             self.room.files().grant_for_recovery(source, logged.row.seq);
@@ -221,6 +259,9 @@ impl Recovery<'_> {
         let target = retract::target(content).and_then(|id| self.archive_index().get(key_of(&id, &entry.by)));
         if entry.state == State::Removed {
             retract::remember_removal(self.room, &logged);
+        } else if is_late {
+            self.room.outbox.push(crate::Effect::MessageLogged);
+            message::publish(self.room, &logged, content);
         } else if !entry.subject && target.is_some_and(|(_, item)| item.state == State::Intact) {
             retract::apply_retraction(self.room, &logged, content);
         }

@@ -12,6 +12,9 @@ use crate::state::Outbox;
 /// The keys of the records. They must never change.
 const BLOCK_PREFIX: &str = "recovered-ids ";
 const LOST_KEY: &str = "lost-positions";
+const REFILLED_KEY: &str = "refilled-positions";
+/// Each page of a recovery rewrites their record. Further ones count as part of a lost range.
+const MAX_REFILLED: usize = 16_384;
 const BLOCK_KEYS: usize = 256;
 /// Covers as many messages as the room's other check for duplicates.
 const MAX_BLOCKS: usize = 40;
@@ -24,6 +27,8 @@ pub(in crate::federation) struct RecoveredIds {
     /// For each epoch, the first and the last position that this room's own recovered ids encode. The positions that
     /// retention has deleted are kept apart, because surviving entries lie between the two ranges.
     lost: BTreeMap<(Epoch, bool), (Seq, Seq)>,
+    /// Like `lost`, for the entries that have vanished from between surviving ones.
+    refilled: BTreeSet<(Epoch, Seq)>,
     unsaved: BTreeSet<u64>,
 }
 
@@ -35,6 +40,8 @@ impl RecoveredIds {
                 ids.blocks.insert(number, record.body.as_chunks().0.iter().copied().map(Key::from_be_bytes).collect());
             } else if &*record.key == LOST_KEY {
                 ids.lost = ciborium::from_reader(&record.body[..]).unwrap_or_default();
+            } else if &*record.key == REFILLED_KEY {
+                ids.refilled = ciborium::from_reader(&record.body[..]).unwrap_or_default();
             }
         }
         ids
@@ -42,15 +49,20 @@ impl RecoveredIds {
 
     /// Whether the message whose id encodes this position is now at another one.
     pub(in crate::federation) fn has_moved(&self, epoch: Epoch, seq: Seq) -> bool {
-        self.lost.range((epoch, false)..=(epoch, true)).any(|(_, (first, last))| (*first..=*last).contains(&seq))
+        self.refilled.contains(&(epoch, seq))
+            || self.lost.range((epoch, false)..=(epoch, true)).any(|(_, (first, last))| (*first..=*last).contains(&seq))
     }
 
-    /// `position` is what the id encodes, if this room has issued it. `low` is the start of the log.
-    pub(super) fn insert(&mut self, key: Key, position: Option<(Epoch, Seq)>, low: Seq) {
+    /// `position` is what the id encodes, if this room has issued it. `low` is the start of the log, and `is_hole`
+    /// is whether the log continues after that position.
+    pub(super) fn insert(&mut self, key: Key, position: Option<(Epoch, Seq)>, low: Seq, is_hole: bool) {
         let number = self.blocks.last_key_value().map_or(0, |(last, keys)| last + u64::from(keys.len() >= BLOCK_KEYS));
         self.blocks.entry(number).or_default().insert(key);
         self.unsaved.insert(number);
-        if let Some((epoch, seq)) = position {
+        let Some((epoch, seq)) = position else { return };
+        if is_hole && seq >= low && self.refilled.len() < MAX_REFILLED {
+            self.refilled.insert((epoch, seq));
+        } else {
             let range = self.lost.entry((epoch, seq < low)).or_insert((seq, seq));
             *range = (range.0.min(seq), range.1.max(seq));
         }
@@ -67,12 +79,19 @@ impl RecoveredIds {
             outbox.persist(Row::RecordGone(format!("{BLOCK_PREFIX}{number}").into()));
         }
         if !self.lost.is_empty() {
-            let mut body = Vec::new();
-            // Serialising plain data into a `Vec` cannot fail.
-            let _ = ciborium::into_writer(&self.lost, &mut body);
-            outbox.persist(Row::Record(RecordRow { key: LOST_KEY.into(), body }));
+            save_record(LOST_KEY, &self.lost, outbox);
+        }
+        if !self.refilled.is_empty() {
+            save_record(REFILLED_KEY, &self.refilled, outbox);
         }
     }
+}
+
+fn save_record(key: &str, value: &impl serde::Serialize, outbox: &mut Outbox) {
+    let mut body = Vec::new();
+    // Serialising plain data into a `Vec` cannot fail.
+    let _ = ciborium::into_writer(value, &mut body);
+    outbox.persist(Row::Record(RecordRow { key: key.into(), body }));
 }
 
 impl Recovery<'_> {

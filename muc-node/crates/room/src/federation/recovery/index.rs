@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use warren_federation::archive::{Index, Item, Phase, State, authored, key_of, site_hash};
+use warren_federation::archive::{Index, Item, Phase, Point, State, authored, key_of, site_hash};
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, LogKind, Query, QueryResult, Seq, UnixMs};
 use warren_xmpp::{Content, ns};
@@ -14,7 +14,7 @@ use crate::feature::retract;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, RoomInfo};
 
-const PAGE_ROWS: usize = 512;
+pub(super) const PAGE_ROWS: usize = 512;
 /// How long the index outlasts its last use.
 const IDLE_TIME: Duration = Duration::from_mins(2);
 
@@ -31,13 +31,17 @@ pub(super) fn state_of(logged: &DecodedRow, message: &Message) -> State {
     }
 }
 
-fn add_to_index(index: &mut Index, logged: &DecodedRow, info: &RoomInfo) {
+/// Returns `None` for a notice, and for any row that is neither a message nor a subject.
+pub(super) fn summarise(logged: &DecodedRow, info: &RoomInfo) -> Option<(Point, Item)> {
     let row = &logged.row;
-    let Payload::Message(message) = &logged.payload else { return };
+    let Payload::Message(message) = &logged.payload else { return None };
     let state = state_of(logged, message);
-    let target = retract::target_of_row(logged);
-    if row.kind == LogKind::Message && row.nick.is_empty() && state == State::Intact && target.is_none() {
-        return index.add_notice(row);
+    if row.kind == LogKind::Message
+        && row.nick.is_empty()
+        && state == State::Intact
+        && retract::target_of_row(logged).is_none()
+    {
+        return None;
     }
     let by = message.origin.as_ref().unwrap_or(info.jid());
     let item = Item {
@@ -49,7 +53,15 @@ fn add_to_index(index: &mut Index, logged: &DecodedRow, info: &RoomInfo) {
         is_from_upstream: logged.author_peer(info.jid()).is_some_and(|it| info.policy().is_uplink_candidate(it)),
         is_recovered: message.recovered,
     };
-    index.add(row, key_of(&info.id_of(row), by), item, target.as_deref());
+    Some(((row.sent_at, key_of(&info.id_of(row), by)), item))
+}
+
+fn add_to_index(index: &mut Index, logged: &DecodedRow, info: &RoomInfo) {
+    match summarise(logged, info) {
+        Some(((_, key), item)) => index.add(&logged.row, key, item, retract::target_of_row(logged).as_deref()),
+        None if matches!(logged.payload, Payload::Message(_)) => index.add_notice(&logged.row),
+        None => {}
+    }
 }
 
 impl Recovery<'_> {
@@ -85,12 +97,6 @@ impl Recovery<'_> {
         recoveries.wake_at(expiry);
         for logged in self.room.log.take_journal() {
             add_to_index(&mut recoveries.index, &logged, &self.room.info);
-            if let (Some(id), Payload::Message(Message { origin: Some(by), recovered: false, .. })) =
-                (&logged.row.id, &logged.payload)
-            {
-                let key = key_of(id, by);
-                recoveries.has_outdated_refusals |= recoveries.pulls.values().any(|pull| pull.has_refused(key));
-            }
         }
     }
 

@@ -1,23 +1,23 @@
 //! What a room still wants from one source, and what it reports to the site's recovery.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::archive::{Allowance, Key, Range, Signal};
+use warren_federation::archive::{Allowance, Key, Missing, Range, Signal, key_of};
 use warren_federation::{Record, Site, Version};
 use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
-use warren_model::{Query, Seq, UnixMs};
+use warren_model::{Query, RecordRow, Seq, UnixMs};
 
 use super::{Gate, Purpose, Recoveries, Recovery, Session};
 use crate::io::Effect;
 use crate::recovery_call::Call;
 use crate::room::Room;
 
-/// Further refused entries are only counted, and stay counted if another source supplies them.
-const MAX_REFUSED_KEYS: usize = 2048;
+/// How long after a recovery an upstream source stays trusted for earlier messages. It may have to recover them itself.
+const TRUST_LIFETIME: Duration = Duration::from_hours(30 * 24);
 /// The number of log positions whose files one read covers.
 const FILE_PAGE_POSITIONS: u64 = 1024;
 /// Outlasts the re-creation of the resources after a restore.
@@ -31,8 +31,14 @@ pub(super) struct Pull {
     version: Version,
     pub report: Option<Report>,
     pub allowance: Allowance,
+    /// The range that remains to be compared for an audit.
     #[serde(default)]
-    suspicion: Option<Suspicion>,
+    audited: Option<Range>,
+    #[serde(default)]
+    pub missing: Missing,
+    /// The start of the last recovery that has trusted this source, if the source relays other sites' messages.
+    #[serde(default)]
+    trusted_before: Option<UnixMs>,
     #[serde(skip)]
     pub session: Option<Session>,
     /// The running session may have passed a change.
@@ -42,14 +48,6 @@ pub(super) struct Pull {
     needs_review: bool,
     #[serde(skip)]
     closed_at: Option<Duration>,
-}
-
-/// The steps by which a hub checks that its standby cannot supply the relayed entries of a ship.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-enum Suspicion {
-    AwaitingStandby,
-    PullingFromStandby,
-    ComparingAgain,
 }
 
 impl Record for Pull {
@@ -66,19 +64,35 @@ pub(super) struct Report {
     pub uncounted: Option<(Seq, Seq)>,
     files: u64,
     lost_files: u64,
+    /// Release 0.3.0 has stored [`Pull::missing`] here.
+    #[serde(default, skip_serializing)]
     refused: BTreeSet<Key>,
-    more_refused: u64,
     failure: Option<String>,
 }
 
 impl Pull {
+    pub(super) fn from_records(rows: &[RecordRow]) -> BTreeMap<BareJid, Self> {
+        let mut pulls: BTreeMap<_, _> = Self::restore(rows).collect();
+        for pull in pulls.values_mut() {
+            for key in pull.report.iter_mut().flat_map(|report| std::mem::take(&mut report.refused)) {
+                pull.missing.insert(key, true);
+            }
+        }
+        pulls
+    }
+
     pub(super) fn is_busy(&self) -> bool {
-        self.wanted.is_some()
+        self.wanted.is_some() || self.audited.is_some()
     }
 
     /// Whether the site's recovery waits for the messages.
-    fn is_called(&self) -> bool {
+    pub(super) fn is_called(&self) -> bool {
         self.report.as_ref().is_some_and(|report| !report.has_messages)
+    }
+
+    /// The time before which an earlier recovery has trusted the source with any entry.
+    pub(super) fn trusted_before(&self, now: UnixMs) -> UnixMs {
+        self.trusted_before.filter(|start| now.since(*start) < TRUST_LIFETIME).unwrap_or_default()
     }
 
     /// Makes the room check whether it still needs the record.
@@ -88,26 +102,19 @@ impl Pull {
 
     pub(super) fn has_left_nothing_out(&self) -> bool {
         self.wanted.is_some_and(|Range((since, _), _)| since == UnixMs(0))
-            && self.report.as_ref().is_none_or(|report| report.refused.is_empty() && report.failure.is_none())
-    }
-
-    pub(super) fn has_refused(&self, key: Key) -> bool {
-        self.report.as_ref().is_some_and(|report| report.refused.contains(&key))
+            && self.missing.count() == 0
+            && self.report.as_ref().is_none_or(|report| report.failure.is_none())
     }
 
     fn want(&mut self, range: Range) {
         self.wanted = Some(range.union(self.wanted));
-        self.is_outdated = self.session.is_some();
+        self.is_outdated |= self.session.as_ref().is_some_and(|session| !session.is_audit);
     }
 
     /// Counts an entry that the source has, but may not supply.
-    pub(super) fn refuse(&mut self, key: Key) {
-        let Some(report) = self.report.as_mut().filter(|report| !report.has_messages) else { return };
-        if report.refused.len() < MAX_REFUSED_KEYS {
-            report.refused.insert(key);
-        } else {
-            report.more_refused += u64::from(!report.refused.contains(&key));
-        }
+    pub(super) fn count_missing(&mut self, key: Key, session: &mut Session) {
+        let is_reported = self.is_called();
+        session.has_found_missing |= self.missing.insert(key, is_reported) && !is_reported;
     }
 
     /// Records why the recovery from this source is incomplete.
@@ -119,12 +126,12 @@ impl Pull {
 }
 
 impl Report {
-    fn progress(&self, unconfirmed_members: u64) -> RoomProgress {
+    fn progress(&self, untrusted: u64) -> RoomProgress {
         let is_done = self.has_messages && self.uncounted.is_none();
         RoomProgress {
             messages: self.messages,
             files: self.files,
-            untrusted: self.refused.len() as u64 + self.more_refused + unconfirmed_members,
+            untrusted,
             lost_files: self.lost_files,
             is_done,
             failure: if is_done { self.failure.clone() } else { None },
@@ -140,6 +147,14 @@ impl Recovery<'_> {
         pull.save(source, &mut self.room.outbox);
     }
 
+    /// Like [`Self::pull_archive`], for the messages that an audit covers.
+    pub(super) fn pull_for_audit(&mut self, source: &BareJid, range: Range) {
+        let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
+        pull.audited = Some(range.union(pull.audited));
+        pull.is_outdated |= pull.session.as_ref().is_some_and(|session| session.is_audit);
+        pull.save(source, &mut self.room.outbox);
+    }
+
     /// Compares again if `source` has relayed one of this room's own messages, which an earlier pull could not return.
     /// The message may have been on another route then, such as in a standby's backlog.
     pub(in crate::federation) fn pull_if_lost(&mut self, source: &BareJid, own_id: &str) {
@@ -149,7 +164,7 @@ impl Recovery<'_> {
     }
 
     /// Whether the log has lost the message that this room has issued as `own_id`, and that `source` has.
-    pub(super) fn reveals_loss(&self, source: &BareJid, own_id: &str) -> bool {
+    fn reveals_loss(&self, source: &BareJid, own_id: &str) -> bool {
         let Room { info, log, federation, .. } = &*self.room;
         self.topology().is_relaying_source(source)
             && federation.lineage.acked_position(info, log, own_id).is_none()
@@ -171,8 +186,10 @@ impl Recovery<'_> {
         if pull.report.as_ref().is_none_or(|report| report.id != recovery.id) {
             pull.report = Some(Report { id: recovery.id.clone(), ..Report::default() });
             pull.session = None;
+            pull.missing = Missing::default();
             pull.want(Range::ALL);
             pull.save(&call.source, &mut self.room.outbox);
+            self.room.joins().invite_forgotten_peer(&call.source);
         }
         self.report_recovery(&call.source);
     }
@@ -192,49 +209,7 @@ impl Recovery<'_> {
         self.send_recovery_signal(source, &Signal::Noted(version));
     }
 
-    fn copy_on_standby(&self) -> Option<&BareJid> {
-        let standby = self.room.info.site().peers.values().find(|peer| peer.is_standby() && !peer.suspended)?;
-        self.room.peer_features.offers.copy_at(&standby.domain)
-    }
-
-    /// Called if `source` has entries from upstream that this room lacks. An open recovery reports those itself.
-    pub(super) fn suspect_loss(&mut self, source: &BareJid, pull: &mut Pull) {
-        if pull.suspicion == Some(Suspicion::ComparingAgain) || self.copy_on_standby().is_none_or(|it| it == source) {
-            self.room.outbox.push(Effect::LossDetected);
-        } else if self.room.info.site().recovery.is_none() {
-            pull.suspicion = Some(Suspicion::AwaitingStandby);
-        }
-    }
-
-    fn check_suspicions(&mut self) {
-        let pulls = &self.room.peer_features.recoveries.pulls;
-        if pulls.values().all(|pull| pull.suspicion.is_none()) {
-            return;
-        }
-        let standby = self.copy_on_standby().cloned();
-        if standby
-            .as_ref()
-            .is_some_and(|it| !self.room.federation.is_up(it) || pulls.get(it).is_some_and(Pull::is_busy))
-        {
-            return;
-        }
-        let mut must_pull = false;
-        for pull in self.room.peer_features.recoveries.pulls.values_mut().filter(|pull| !pull.is_busy()) {
-            if pull.suspicion == Some(Suspicion::AwaitingStandby) && standby.is_some() {
-                pull.suspicion = Some(Suspicion::PullingFromStandby);
-                must_pull = true;
-            } else if pull.suspicion.is_some() {
-                pull.suspicion = Some(Suspicion::ComparingAgain);
-                pull.want(Range::of_times(UnixMs(0), self.now.wall));
-            }
-        }
-        if must_pull && let Some(standby) = standby {
-            self.pull_archive(&standby);
-        }
-    }
-
     pub(super) fn continue_pulls(&mut self) {
-        self.check_suspicions();
         let recovery = self.room.info.site().recovery.as_ref().map(|recovery| &recovery.id);
         let pulls = self.room.peer_features.recoveries.pulls.iter();
         let open = pulls.filter(|(_, pull)| {
@@ -253,34 +228,60 @@ impl Recovery<'_> {
                 pull.save(&source, &mut self.room.outbox);
             }
             pull.needs_review = false;
-            let has_finished = self.advance_pull(&source, &mut pull);
+            let finished = self.advance_pull(&source, &mut pull);
             if pull.report.is_none() && !self.room.federation.is_peer(&source) {
                 Pull::delete(&source, &mut self.room.outbox);
             } else {
                 self.recoveries().pulls.insert(source.clone(), pull);
             }
-            if has_finished {
-                if self.recoveries().pulls.values().any(|pull| pull.suspicion.is_some()) {
-                    self.room.peer_features.recoveries.wake_at(self.now.mono);
-                }
-                self.review_refusals();
+            if let Some(session) = finished {
+                self.forget_missing(|recoveries, key| recoveries.index.get(key).is_some());
                 self.report_recovery(&source);
+                self.follow_up(&source, &session);
             }
         }
     }
 
-    /// Returns true if a session has ended.
-    fn advance_pull(&mut self, source: &BareJid, pull: &mut Pull) -> bool {
-        let Some(wanted) = pull.wanted else { return false };
-        if self.room.info.site().has_older_nodes || !pull.is_called() && !self.may_pull_uncalled(source) {
-            return false;
+    fn follow_up(&mut self, source: &BareJid, session: &Session) {
+        if session.is_audit {
+            self.finish_audit_pull(source, session.fetched_messages, session.was_refused);
+            self.room.files().retry_lost_files();
+        }
+        if session.has_found_missing {
+            let others = self.room.federation.peers().filter(|peer| {
+                *peer != source && self.room.federation.is_up(peer) && self.topology().is_relaying_source(peer)
+            });
+            for other in others.cloned().collect::<Vec<_>>() {
+                if session.is_audit && self.is_audited_with(&other) {
+                    self.pull_for_audit(&other, session.range);
+                } else if !session.is_audit {
+                    self.pull_archive(&other);
+                }
+            }
+        }
+        let recoveries = &mut self.room.peer_features.recoveries;
+        recoveries.audits.review();
+        if recoveries.pulls.values().any(Pull::is_busy) {
+            recoveries.wake_at(self.now.mono);
+        }
+    }
+
+    /// Returns the session if it has ended.
+    fn advance_pull(&mut self, source: &BareJid, pull: &mut Pull) -> Option<Session> {
+        let is_audit = pull.session.as_ref().map_or(pull.wanted.is_none(), |session| session.is_audit);
+        let range = if is_audit { pull.audited } else { pull.wanted }?;
+        if self.room.info.site().has_older_nodes
+            || !pull.is_called() && !self.may_pull_uncalled(source)
+            || is_audit && !self.is_audited_with(source)
+        {
+            return None;
         }
         if !pull.is_called()
             && self.is_limited_source(source)
             && let Some(delay) = pull.allowance.delay(self.now.wall)
         {
             self.room.peer_features.recoveries.wake_at(self.now.mono + delay);
-            return false;
+            return None;
         }
         let gate = match self.recovery_gate(source) {
             Gate::Open if !self.policy().is_allowed_peer(source) => {
@@ -290,47 +291,53 @@ impl Recovery<'_> {
         };
         let closed_at = pull.closed_at.take().unwrap_or(self.now.mono);
         match gate {
-            Gate::Wait => return false,
+            Gate::Wait => return None,
             Gate::Closed(_) if self.now.mono < closed_at + CLOSED_GRACE => {
                 pull.closed_at = Some(closed_at);
                 self.room.peer_features.recoveries.wake_at(closed_at + CLOSED_GRACE);
-                return false;
+                return None;
             }
-            Gate::Closed(cause) => pull.fail(cause),
-            Gate::Open => {
-                let mut session = pull.session.take().unwrap_or_else(|| {
-                    if let Some(report) = pull.report.as_mut().filter(|report| !report.has_messages) {
-                        report.more_refused = 0;
-                    }
-                    Session::new(wanted, self.is_trusted_source(source) && self.policy().is_standby_pair(source))
-                });
-                if !self.advance_session(source, pull, &mut session) {
-                    pull.session = Some(session);
-                    return false;
-                }
-            }
+            Gate::Closed(_) | Gate::Open => {}
         }
-        pull.session = None;
+        let mut session = pull.session.take().unwrap_or_else(|| {
+            if range == Range::ALL {
+                pull.missing.recount();
+            }
+            let wants_admissions = !is_audit && self.is_trusted_source(source) && self.policy().is_standby_pair(source);
+            Session::new(range, is_audit, wants_admissions)
+        });
+        if let Gate::Closed(cause) = gate {
+            pull.fail(cause);
+            session.was_refused = true;
+        } else if !self.advance_session(source, pull, &mut session) {
+            pull.session = Some(session);
+            return None;
+        }
         pull.allowance.count_pull();
-        pull.suspicion.take_if(|step| *step == Suspicion::ComparingAgain);
-        if std::mem::take(&mut pull.is_outdated) {
-            self.room.peer_features.recoveries.wake_at(self.now.mono);
-        } else {
-            pull.wanted = None;
+        if !std::mem::take(&mut pull.is_outdated) {
+            *(if is_audit { &mut pull.audited } else { &mut pull.wanted }) = None;
         }
+        if pull.is_called() {
+            self.finish_called_pull(source, pull, gate);
+        }
+        pull.save(source, &mut self.room.outbox);
+        Some(session)
+    }
+
+    fn finish_called_pull(&mut self, source: &BareJid, pull: &mut Pull, gate: Gate) {
         // Lost messages may have returned through a sync, and still be missing elsewhere.
         let is_first = self.recoveries().pulls.values().all(|other| other.report.is_none() || other.is_called());
-        if pull.is_called() && (is_first || self.is_trusted_source(source)) {
+        if is_first || self.is_trusted_source(source) {
             self.schedule_recovery_announcement(source);
         }
-        if pull.is_called() && gate == Gate::Open && self.is_trusted_source(source) {
+        if gate == Gate::Open && self.is_trusted_source(source) {
             self.room.files().retry_lost_files_from(source);
         }
+        let stays_trusted = self.is_trusted_source(source) && self.topology().is_relaying_source(source);
+        pull.trusted_before = self.room.info.site().recovery.as_ref().filter(|_| stays_trusted).map(|it| it.started);
         if let Some(report) = &mut pull.report {
             report.has_messages = true;
         }
-        pull.save(source, &mut self.room.outbox);
-        true
     }
 
     /// The trusted sources go first, because they know which messages were removed.
@@ -341,24 +348,32 @@ impl Recovery<'_> {
                 || !others.any(|(other, pull)| pull.is_called() && self.is_trusted_source(other)))
     }
 
-    /// Stops counting the refused entries that have arrived in another way.
-    pub(super) fn review_refusals(&mut self) {
-        let recoveries = &mut self.room.peer_features.recoveries;
-        let mut changed = Vec::new();
-        for (source, pull) in &mut recoveries.pulls {
-            let Some(report) = &mut pull.report else { continue };
-            if report.refused.extract_if(.., |key| recoveries.index.get(*key).is_some()).count() > 0 {
-                if report.has_messages
-                    && report.failure.is_none()
-                    && report.progress(0).untrusted == 0
-                    && let Some(peering) = self.room.federation.peering_mut(source)
-                {
-                    peering.gap_ledger().close_recovered_gap(&mut self.room.outbox);
-                }
-                pull.save(source, &mut self.room.outbox);
-                changed.push(source.clone());
-            }
+    /// Called when a peer's message with this id has been logged in sequence.
+    pub(in crate::federation) fn on_sequenced_arrival(&mut self, id: &str, by: &BareJid) {
+        if self.recoveries().pulls.values().any(|pull| pull.missing.count() > 0) {
+            let arrived = key_of(id, by);
+            self.forget_missing(|_, key| key == arrived);
         }
+    }
+
+    /// Stops counting the missing entries that have arrived in another way.
+    fn forget_missing(&mut self, has_arrived: impl Fn(&Recoveries, Key) -> bool) {
+        let mut pulls = std::mem::take(&mut self.recoveries().pulls);
+        let mut changed = Vec::new();
+        for (source, pull) in &mut pulls {
+            if !pull.missing.remove_if(|key| has_arrived(&self.room.peer_features.recoveries, key)) {
+                continue;
+            }
+            if pull.report.as_ref().is_some_and(|report| report.has_messages && report.failure.is_none())
+                && pull.missing.count() == 0
+                && let Some(peering) = self.room.federation.peering_mut(source)
+            {
+                peering.gap_ledger().close_recovered_gap(&mut self.room.outbox);
+            }
+            pull.save(source, &mut self.room.outbox);
+            changed.push(source.clone());
+        }
+        self.recoveries().pulls = pulls;
         for source in changed {
             self.report_recovery(&source);
         }
@@ -367,10 +382,11 @@ impl Recovery<'_> {
     /// Reports the progress, and checks on the files. The site repeats its call until they are counted.
     fn report_recovery(&mut self, source: &BareJid) {
         let unconfirmed_members = self.room.sharing().unconfirmed_members(source);
-        let Some(Pull { report: Some(report), .. }) = self.room.peer_features.recoveries.pulls.get(source) else {
+        let Some(Pull { report: Some(report), missing, .. }) = self.room.peer_features.recoveries.pulls.get(source)
+        else {
             return;
         };
-        let mut progress = report.progress(unconfirmed_members);
+        let mut progress = report.progress(missing.count() + unconfirmed_members);
         if progress.failure.is_none() && self.is_trusted_source(source) {
             let lost = self.room.peer_features.transfers.lost_after_retry();
             progress.is_done &= lost.is_some();

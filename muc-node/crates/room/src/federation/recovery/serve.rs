@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::archive::{Archived, Key, MAX_KEYS, Request, Response, Signal, State, describe_range};
+use warren_federation::archive::{Archived, Item, Key, MAX_KEYS, Request, Response, Signal, State, describe_range};
 use warren_model::fault::injected;
 use warren_model::gcra::Rate;
 use warren_model::{LogKind, LogRow, Seq, UnixMs};
@@ -103,7 +103,7 @@ impl Recovery<'_> {
             }
             Request::Admissions => Some(Response::Equal),
             _ if !self.prepare_index() => None,
-            Request::Compare { range, digest, count, proofs, .. } => {
+            Request::Compare { range, digest, count, proofs, audit, .. } => {
                 let recoveries = &mut self.room.peer_features.recoveries;
                 let limiter = recoveries.comparisons.entry(peer.domain().as_str().into()).or_default();
                 let ready_at = limiter.ready_at(COMPARISON_RATE);
@@ -122,7 +122,9 @@ impl Recovery<'_> {
                 }
                 let readable = self.readable_by(peer);
                 let is_upstream = self.policy().is_uplink_candidate(peer);
-                let is_readable = |point, item: &_| readable.covers(point, item);
+                let start = self.room.federation.lineage.audit_start().after;
+                let is_audited = |item: &Item| item.kind == LogKind::Message && item.seq > start;
+                let is_readable = |point, item: &Item| readable.covers(point, item) && (!audit || is_audited(item));
                 Some(describe_range(self.archive_index(), *range, (*digest, *count), is_readable, is_upstream))
             }
             Request::Fetch(keys) => {

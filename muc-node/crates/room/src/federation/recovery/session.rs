@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::archive::{
-    Archived, Assembly, Comparison, Key, MAX_ENTRIES, MAX_KEYS, Piece, Range, Request, Response, Signal, State,
+    Archived, Assembly, Comparison, Item, Key, MAX_ENTRIES, MAX_KEYS, Piece, Range, Request, Response, Signal, State,
 };
 use warren_model::archive_order::Run;
 use warren_model::backoff::Backoff;
-use warren_model::{LogRow, Now, Seq, UnixMs};
+use warren_model::{LogKind, LogRow, Now, Seq, UnixMs};
 
 use super::{Pull, Purpose, Recovery};
 use crate::state::DecodedRow;
@@ -23,8 +23,16 @@ const MAX_STEPS: usize = 2 * MAX_ENTRIES;
 const MAX_CAUSE_CHARS: usize = 200;
 const MALFORMED: &str = "its responses do not follow the protocol";
 
+#[expect(clippy::struct_excessive_bools, reason = "they are independent")]
 #[derive(Debug, Default)]
 pub(super) struct Session {
+    pub range: Range,
+    /// The session covers only the messages since both sites support the audit, and no subjects.
+    pub is_audit: bool,
+    pub fetched_messages: u64,
+    pub has_found_missing: bool,
+    pub was_refused: bool,
+
     ranges: Comparison,
     /// The entries to fetch.
     keys: VecDeque<Key>,
@@ -48,10 +56,8 @@ pub(super) struct Session {
 }
 
 impl Session {
-    pub(super) fn new(range: Range, wants_admissions: bool) -> Self {
-        let mut session = Self { wants_admissions, ..Self::default() };
-        session.ranges.push(range);
-        session
+    pub(super) fn new(range: Range, is_audit: bool, wants_admissions: bool) -> Self {
+        Self { range, is_audit, wants_admissions, ..Self::default() }
     }
 
     /// Repeats the request now, because it may have been lost.
@@ -110,8 +116,9 @@ impl Recovery<'_> {
                 self.read_archive(Purpose::Remove(source.clone()), seq, seq, 1);
                 return false;
             }
-            let Some(request) = self.next_archive_request(session) else {
-                if pull.has_left_nothing_out()
+            let Some(request) = self.next_archive_request(source, session) else {
+                if !session.is_audit
+                    && pull.has_left_nothing_out()
                     && let Some(peering) = self.room.federation.peering_mut(source)
                 {
                     peering.gap_ledger().close_recovered_gap(&mut self.room.outbox);
@@ -138,7 +145,7 @@ impl Recovery<'_> {
         false
     }
 
-    fn next_archive_request(&self, session: &mut Session) -> Option<Request> {
+    fn next_archive_request(&self, source: &BareJid, session: &mut Session) -> Option<Request> {
         if !session.keys.is_empty() {
             return Some(Request::Fetch(session.keys.iter().copied().collect()));
         }
@@ -146,9 +153,16 @@ impl Recovery<'_> {
         if std::mem::take(&mut session.wants_admissions) {
             return Some(Request::Admissions);
         }
-        let (range, digest, count) = session.ranges.next_range(self.archive_index(), self.recoverable_since())?;
+        let audit = session.is_audit;
+        let since = self.recoverable_since();
+        if !session.has_sent_proofs {
+            let start = if audit { since.max(self.audited_since(source)) } else { UnixMs(0) };
+            session.ranges.push(Range(session.range.0.max((start, 0)), session.range.1));
+        }
+        let is_compared = |item: &Item| !audit || item.kind == LogKind::Message;
+        let (range, digest, count) = session.ranges.next_range(self.archive_index(), since, is_compared)?;
         let proofs = (!std::mem::replace(&mut session.has_sent_proofs, true)).then(|| self.archive_proofs());
-        Some(Request::Compare { range, digest, count, proofs, no_wait: false })
+        Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit })
     }
 
     /// The time of the oldest message that this room's retention would have kept.
@@ -185,6 +199,7 @@ impl Recovery<'_> {
         }
         match (request, response) {
             (_, Response::Refused(cause)) => {
+                session.was_refused = true;
                 return Err(cause.chars().filter(|c| c.is_ascii() && !c.is_control()).take(MAX_CAUSE_CHARS).collect());
             }
             (Request::Compare { .. } | Request::Admissions, Response::Equal) => {}
@@ -198,21 +213,18 @@ impl Recovery<'_> {
             }
             (Request::Compare { range, .. }, Response::Keys(keys)) if keys.len() <= MAX_KEYS => {
                 // The list has no times, so the entries of a range that has partly expired are judged one by one.
-                let skips_relayed = !self.is_trusted_source(source) && range.0.0 >= self.recoverable_since();
-                let mut lacks_relayed = false;
+                let skips_relayed = !self.is_trusted_source(source)
+                    && range.0.0 >= self.recoverable_since().max(pull.trusted_before(self.now.wall));
                 for (key, state, is_relayed) in keys {
                     let local = self.archive_index().get(key).map(|(_, item)| item.state);
+                    let is_refused = local.is_none() && !pull.is_called() && self.has_refused_key(source, key);
                     if is_relayed && skips_relayed {
                         if local.is_none() && state == State::Intact {
-                            pull.refuse(key);
-                            lacks_relayed = true;
+                            pull.count_missing(key, session);
                         }
-                    } else if local < Some(state) {
+                    } else if local < Some(state) && !is_refused {
                         session.keys.push_back(key);
                     }
-                }
-                if lacks_relayed && self.policy().is_in_standby_fleet() {
-                    self.suspect_loss(source, pull);
                 }
             }
             (Request::Fetch(keys), Response::Entries(handled, entries))

@@ -60,7 +60,7 @@ impl Continuity {
 
 impl FederationState {
     /// When the room started to follow an upstream room, if it ever has.
-    pub(super) fn joined_at(&self) -> Option<UnixMs> {
+    pub(in crate::federation) fn joined_at(&self) -> Option<UnixMs> {
         let has_synced = || self.uplinks().any(|peering| !peering.is_unsynced_uplink());
         self.continuity.joined_at.or_else(|| has_synced().then(UnixMs::default))
     }
@@ -174,6 +174,7 @@ impl Repair<'_> {
             lineage.on_append(&room.info, &room.log, &mut room.outbox);
             room.outbox.push(crate::Effect::LossDetected);
             self.record_gap(peer, GapDirection::Inbound, Gap { cause: GapCause::Restored, ..Gap::default() });
+            self.room.recovery().audit_after_restore();
         }
     }
 

@@ -46,6 +46,14 @@ pub(in crate::federation) struct PastAdmission {
     pub times: std::ops::Range<UnixMs>,
 }
 
+/// The end of the log when a release with the audit first loaded the room. Earlier releases stored no refusals, and
+/// not every period in which the room was not shared.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(in crate::federation) struct AuditStart {
+    pub after: Seq,
+    pub time: UnixMs,
+}
+
 /// The meaning of a sequence id that this room has issued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Located {
@@ -78,6 +86,9 @@ pub(in crate::federation) struct Lineage {
     /// The position up to which this copy was a local room. `None` if an earlier release made the copy.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     local_through: Option<Seq>,
+    /// `None` in the record of an earlier release.
+    #[serde(default)]
+    audit_start: Option<AuditStart>,
     #[serde(skip)]
     has_changed: bool,
 }
@@ -226,9 +237,26 @@ impl Lineage {
             self.epochs.push((info.epoch(), log.loaded_head()));
             self.has_changed = true;
         }
+        self.save_changes(info, outbox);
+    }
+
+    pub(in crate::federation) fn save_changes(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
         if std::mem::take(&mut self.has_changed) {
+            self.audit_start.get_or_insert_default();
             self.save(info.jid(), outbox);
         }
+    }
+
+    /// Sets [`AuditStart`] after a load, if an earlier release has federated the room.
+    pub(in crate::federation) fn adopt_unaudited_past(&mut self, has_peers: bool, log: &RoomLog, now: UnixMs) {
+        if self.audit_start.is_none() && (has_peers || !self.epochs.is_empty()) {
+            self.audit_start = Some(AuditStart { after: log.head(), time: now.max(log.last_at()) });
+            self.has_changed = true;
+        }
+    }
+
+    pub(in crate::federation) fn audit_start(&self) -> AuditStart {
+        self.audit_start.unwrap_or_default()
     }
 
     /// Records that a withdrawal has begun or ended. `next` is the position of the next entry.

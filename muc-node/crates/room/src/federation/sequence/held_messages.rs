@@ -153,7 +153,7 @@ impl Sequence<'_> {
             // The replica has not shown the message yet, and returns an error to its author.
             return self.sender().reject_forwarded_message(peer, stanza, fmuc);
         }
-        self.room.status().record_refusal(peer, stanza);
+        self.refuse(peer, stanza, fmuc);
         self.room.sender().repair().on_refusal(peer);
         let (Some(author), Some(nick), LogKind::Message) = (&fmuc.from, from.resource(), kind) else { return };
         let bytes = stanza.content.bytes().len() + stanza.head.id.as_deref().map_or(0, str::len);

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
+use warren_federation::archive::key_of;
 use warren_federation::ids::may_be_issued_by;
 use warren_federation::{Fmuc, is_plausible_timestamp, origin_time, wire};
 use warren_model::conversation::is_conversation;
@@ -111,10 +112,10 @@ impl Sequence<'_> {
         let user = fmuc.from.as_ref().filter(|_| received.moderation.is_none());
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
         if user.is_some_and(|user| self.room.erasures().has_overtaken(peer, user, sent_at)) {
-            return self.room.status().record_refusal(peer, stanza);
+            return self.refuse(peer, stanza, fmuc);
         }
         let Some(content) = self.room.conversation().admit_conversation_entry(kind, user, content) else {
-            return self.room.status().record_refusal(peer, stanza);
+            return self.refuse(peer, stanza, fmuc);
         };
         let file_source = replica::file_source(self.topology(), peer, fmuc, received.stanza_id.as_ref());
         let Some(author) = self.resolve_author(&received) else {
@@ -125,13 +126,13 @@ impl Sequence<'_> {
             return;
         };
         if author.jid.as_ref().is_some_and(|user| retract::corrects_removed_message(self.room, user, &content)) {
-            return self.room.status().record_refusal(peer, stanza);
+            return self.refuse(peer, stanza, fmuc);
         }
         if !author.is_reflected && self.is_already_moderated(&received) {
             if let Some(user) = &author.jid {
                 retract::remember_refusal(self.room, user, stanza);
             }
-            return self.room.status().record_refusal(peer, stanza);
+            return self.refuse(peer, stanza, fmuc);
         }
         let full_archive = syncing && self.topology().requests_full_archive(peer);
         let (origin, id) = self.id_to_keep(&received, &author);
@@ -153,6 +154,7 @@ impl Sequence<'_> {
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
                 recovered: false,
+                late: false,
                 early: fmuc.early.is_some(),
                 // All sites must compare subjects by the same time.
                 written_at: if kind == LogKind::Message {
@@ -168,6 +170,7 @@ impl Sequence<'_> {
         self.attach_files(&logged, &content, &file_source);
         self.room.status().record_arrival(&logged);
         if let (Some(origin), Some(id)) = (origin, id) {
+            self.room.recovery().on_sequenced_arrival(&id, &origin);
             self.remember_id(&received, FmucKeyRow { origin, id, digest, seq: logged.row.seq, at: logged.row.at });
         }
         self.withdraw_retracted(&content);
@@ -183,6 +186,15 @@ impl Sequence<'_> {
             return retract::apply_retraction(self.room, &logged, &content);
         }
         message::publish(self.room, &logged, &content);
+    }
+
+    /// Records that the room acknowledges a peer's message without logging it.
+    pub(super) fn refuse(&mut self, peer: &BareJid, stanza: &Stanza, fmuc: &Fmuc) {
+        self.room.status().record_refusal(peer, stanza);
+        if let Some((by, id)) = wire::stanza_id(&stanza.content, peer) {
+            let sent_at = origin_time(self.now, fmuc.t, wire::delay_stamp(&stanza.content));
+            self.room.recovery().store_refusal(peer, (sent_at, key_of(&id, &by)));
+        }
     }
 
     /// A new subject from a downstream replica is dated like a local user's.

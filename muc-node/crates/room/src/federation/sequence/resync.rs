@@ -104,7 +104,9 @@ impl Sequence<'_> {
     /// that list was sent is skipped, because the list already reflects it.
     fn send_resync_row(&mut self, peer: &BareJid, catchup: &Catchup, logged: &Arc<DecodedRow>) {
         // A peer pulls the recovered messages that it lacks.
-        if logged.is_recovered() {
+        if logged.is_recovered()
+            || injected(self.room.hooks.faults().sync_skips_messages) && logged.row.seq.0.is_multiple_of(3)
+        {
             return;
         }
         if logged.row.kind == LogKind::Message && self.room.federation.is_unshared_with(peer, logged.row.seq) {

@@ -219,10 +219,10 @@ fn rebuilt_standby_gets_the_whole_archive_and_its_files() {
 }
 
 #[test]
-fn hub_reports_a_loss_only_if_the_standby_returns_without_its_users_messages() {
+fn hub_reports_the_messages_of_the_standby_s_users_until_the_standby_supplies_them() {
     for is_rebuilt in [false, true] {
         let mut fleet = Fleet::new();
-        let has_loss = |fleet: &Fleet| fleet.sites[HUB].nodes().any(warren_node::Node::has_detected_loss);
+        let has_loss = |fleet: &Fleet| fleet.sites[HUB].nodes().any(warren_node::Node::lacks_messages);
         fleet.configure(HUB, |_, peer| peer.rooms = PeerRooms::All);
         fleet.wait(5);
         fleet.join(STANDBY, "ann");
@@ -232,7 +232,7 @@ fn hub_reports_a_loss_only_if_the_standby_returns_without_its_users_messages() {
         fleet.heal(HUB, A);
         fleet.heal(HUB, B);
         fleet.wait(150);
-        assert!(!has_loss(&fleet));
+        assert!(has_loss(&fleet));
         if is_rebuilt {
             fleet.replace_store(STANDBY, Model::default());
         }

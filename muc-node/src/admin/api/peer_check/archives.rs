@@ -1,0 +1,68 @@
+//! The last step of `peer check`, which audits the shared rooms.
+
+use std::sync::Arc;
+
+use futures::{StreamExt, TryStreamExt, stream};
+use tokio::time::{Instant, sleep};
+use warren_admin::CheckResult::{Failed, Passed, Untested};
+use warren_admin::{Archives, Error, Peering, PeeringState};
+use warren_model::PeerConfig;
+
+use super::{POLL_INTERVAL, Verdict, peerings_with, response_timeout};
+use crate::admin::actions;
+use crate::admin::api::Context;
+
+const CONCURRENT_COMMANDS: usize = 16;
+
+pub(super) async fn check(context: &Arc<Context>, peer: &PeerConfig, peerings: &[Peering]) -> Result<Verdict, Error> {
+    let audited = peerings.iter().filter(|it| it.state == PeeringState::Joined && it.archives.audited > 0);
+    let commands: Vec<_> = audited.map(|peering| actions::audit(context, &peering.room, &peer.domain)).collect();
+    stream::iter(commands).buffer_unordered(CONCURRENT_COMMANDS).try_collect::<Vec<_>>().await?;
+    let start = Instant::now();
+    loop {
+        let after = total(&peerings_with(context, peer).await);
+        if after.running == 0 || start.elapsed() >= response_timeout(peer) {
+            return Ok(verdict(peer, after, after.repaired.saturating_sub(total(peerings).repaired)));
+        }
+        sleep(POLL_INTERVAL * 3).await;
+    }
+}
+
+fn total(peerings: &[Peering]) -> Archives {
+    let mut total = Archives::default();
+    for peering in peerings {
+        total.merge(peering.archives);
+    }
+    total
+}
+
+fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+fn verdict(peer: &PeerConfig, archives: Archives, repaired: u64) -> Verdict {
+    let fetched = if repaired > 0 {
+        format!(", after fetching {} that it lacked", counted(repaired, "message"))
+    } else {
+        String::new()
+    };
+    if archives.missing > 0 {
+        let missing = counted(archives.missing, "message");
+        (Failed, format!("this site still lacks {missing}{fetched}. Run `recover`"))
+    } else if archives.running > 0 {
+        (Untested, format!("still comparing {}. Run this command again later", counted(archives.running, "room")))
+    } else if archives.incomplete_on_peer > 0 {
+        let rooms = counted(archives.incomplete_on_peer, "room");
+        (Failed, format!("the peer lacks messages in {rooms}. Run `status` there"))
+    } else if archives.audited > 0 {
+        let rooms = counted(archives.audited, "room");
+        (Passed, format!("this site has the same messages as the peer in {rooms}{fetched}"))
+    } else if peer.is_reserve() {
+        (Passed, "the hub audits them".to_owned())
+    } else {
+        (
+            Untested,
+            "no room is audited. That needs a room that stays joined, and release 0.4.0 on both sites".to_owned(),
+        )
+    }
+}

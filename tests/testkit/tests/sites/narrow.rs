@@ -1,0 +1,57 @@
+//! The narrow simulator: one room on three or four sites, through outages, losses of data and recoveries. One oracle
+//! judges the result. A failing plan is shrunk and printed, and belongs in `regressions` once it passes.
+//!
+//! `SEED=7` runs that seed, and traces the shrunk plan if it fails. `SEEDS=800` runs 800 seeds, starting at `SEED` or 0.
+
+mod fleet;
+mod oracle;
+mod plan;
+mod regressions;
+
+use std::collections::BTreeMap;
+use std::panic::catch_unwind;
+
+use fleet::Fleet;
+use oracle::{Excuse, Failure};
+use plan::Plan;
+
+/// Shrinking takes a hundred runs, and the first few failures usually show every cause.
+const MAX_SHRUNK_FAILURES: usize = 8;
+
+fn run(plan: &Plan, is_traced: bool) -> Result<Vec<Excuse>, Failure> {
+    let judge = || {
+        let mut fleet = Fleet::new(plan.shape);
+        fleet.network.verbose = is_traced;
+        plan.steps.iter().for_each(|step| fleet.perform(*step));
+        oracle::judge(&mut fleet)
+    };
+    catch_unwind(judge).unwrap_or_else(|_| Err(Failure { kind: "panic", details: String::new() }))
+}
+
+#[test]
+fn every_site_ends_with_what_any_site_has_kept() {
+    let env_number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse::<u64>().ok());
+    let first = env_number("SEED");
+    let count = env_number("SEEDS").unwrap_or(if first.is_some() { 1 } else { 30 });
+    let mut excuses = BTreeMap::<Excuse, u64>::new();
+    let mut failures = BTreeMap::<&str, Vec<u64>>::new();
+    for seed in (0..count).map(|number| first.unwrap_or_default() + number) {
+        let plan = Plan::draw(seed);
+        match run(&plan, false) {
+            Ok(used) => used.into_iter().for_each(|excuse| *excuses.entry(excuse).or_default() += 1),
+            Err(Failure { kind, .. }) => {
+                failures.entry(kind).or_default().push(seed);
+                if failures.values().flatten().count() <= MAX_SHRUNK_FAILURES {
+                    let short = plan.shrink(|plan| run(plan, false).is_err_and(|it| it.kind == kind));
+                    println!("seed {seed}: {:?}\n{short:?}", run(&short, count == 1));
+                }
+            }
+        }
+    }
+    warren_testkit::figure!("{count} seeds, excuses: {excuses:?}");
+    assert!(failures.is_empty(), "{failures:?}");
+    for (excuse, seeds) in excuses {
+        // The margin lets a short run use an excuse more often than its average.
+        assert!(seeds <= 5 + count * excuse.ceiling_percent() / 100, "{excuse:?} in {seeds} of {count} seeds");
+    }
+}

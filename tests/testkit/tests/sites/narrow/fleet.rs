@@ -1,0 +1,282 @@
+//! Performs the steps of a plan on sites in memory, and notes what their users have done.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_model::{
+    FederationConfig, FilesConfig, FlavourHint, History, LogKind, PeerConfig, PeerRooms, RecoveryRequest, RoomConfig,
+    ServiceConfig, StandbyRole, Uplink, Vouch,
+};
+use warren_node::Input;
+use warren_node::admin::Command;
+use warren_room::payload::{Message, Payload};
+use warren_store::Model;
+use warren_testkit::memory::{Links, Network};
+use warren_xmpp::{Stanza, ns};
+
+use super::plan::{Shape, Step};
+use crate::trees::files::fleet::{BASE_URL, File};
+use crate::trees::world::{domain, room, user};
+
+const CLOCK_ERROR: Duration = Duration::from_hours(2);
+/// Before the plan, each site writes a message with this number plus its own.
+pub const FIRST_GREETING: usize = 1000;
+
+/// A message that its author's site has accepted.
+pub struct Written {
+    pub site: usize,
+    stanza_id: String,
+    pub file: Option<File>,
+    pub is_removed: bool,
+    /// The sites that have lost data since.
+    pub losses: BTreeSet<usize>,
+    /// Those of them that have lost everything.
+    pub rebuilds: BTreeSet<usize>,
+}
+
+pub struct Fleet {
+    pub network: Network,
+    pub shape: Shape,
+    pub written: BTreeMap<usize, Written>,
+    backups: Vec<Model>,
+    pub losses: BTreeSet<usize>,
+    pub restarts: BTreeSet<usize>,
+    /// The sites that were rebuilt, and have not started a recovery since.
+    pub rebuilt: BTreeSet<usize>,
+    recoveries: usize,
+}
+
+pub fn number_of(id: Option<&str>) -> Option<usize> {
+    id?.strip_prefix('m')?.parse().ok()
+}
+
+impl Fleet {
+    pub fn new(shape: Shape) -> Self {
+        let mut network = Network::new(Links::Jittery);
+        network.verbose = false;
+        network.records_presence = false;
+        let mut fleet = Self {
+            network,
+            shape,
+            written: BTreeMap::new(),
+            backups: Vec::new(),
+            losses: BTreeSet::new(),
+            restarts: BTreeSet::new(),
+            rebuilt: BTreeSet::new(),
+            recoveries: 0,
+        };
+        let sites = 0..shape.sites();
+        sites.clone().for_each(|site| fleet.network.add_site(&format!("s{site}.lit"), 1));
+        sites.clone().rev().for_each(|site| fleet.configure(site));
+        fleet.wait(30);
+        for site in sites.clone() {
+            fleet.perform(Step::Say(site, FIRST_GREETING + site));
+            fleet.wait(2);
+        }
+        assert_eq!(fleet.written.len(), shape.sites());
+        fleet.wait(10);
+        // Even a clock that is behind shows a time after the sites were paired.
+        fleet.network.clock_offsets = vec![CLOCK_ERROR * 2; shape.sites()];
+        fleet.network.sites.iter_mut().for_each(|site| site.has_random_epochs = true);
+        fleet.backups = sites.map(|site| fleet.network.back_up(site)).collect();
+        fleet
+    }
+
+    fn configure(&mut self, site: usize) {
+        let mut service = ServiceConfig { files: Some(FilesConfig::new(BASE_URL)), ..self.network.service(site) };
+        service.staff.admins.insert(format!("u0@s{site}.lit").parse().unwrap());
+        let peers = self.peers_of(site).map(|other| self.peer_on(site, other)).collect();
+        let uplink = (site > 0).then(|| Uplink {
+            standby: Vec::from_iter((site > 1).then(|| room(1))),
+            always: true,
+            ..Uplink::to(room(0))
+        });
+        // A longer join history would deliver what a sync has missed.
+        let history = History { max_messages: 2, max_age: None };
+        let federation = Some(FederationConfig { uplink, ..FederationConfig::default() });
+        let config = RoomConfig { history, federation, ..RoomConfig::default() };
+        let rooms = Vec::from_iter((site == 0 || self.shape == Shape::Candidates).then(|| (room(site), config)));
+        self.network.apply(site, service, peers, rooms);
+    }
+
+    pub fn peers_of(&self, site: usize) -> impl Iterator<Item = usize> + use<> {
+        let shape = self.shape;
+        (0..shape.sites()).filter(move |other| shape.are_peers(site, *other))
+    }
+
+    fn peer_on(&self, site: usize, other: usize) -> PeerConfig {
+        let mut peer = self.network.peer(other);
+        if self.shape == Shape::Candidates {
+            return PeerConfig {
+                flavour: FlavourHint::Warren,
+                vouch: if other < 2 { Vouch::Any } else { peer.vouch },
+                ..peer
+            };
+        }
+        peer.offers_rooms = site == 0;
+        peer.subscribe = other == 0;
+        peer.shares_user_rooms = site.min(other) == 0;
+        if other < site {
+            peer.vouch = Vouch::Any;
+        }
+        if self.shape == Shape::Standby {
+            peer.standby = match (site, other) {
+                (0, 1) => Some(StandbyRole::Standby { addresses: vec!["s1.lit:5269".into()] }),
+                (1, 0) => Some(StandbyRole::Primary),
+                (1, _) => Some(StandbyRole::Ship),
+                (_, 1) => Some(StandbyRole::StandbyOf { hub: domain(0).into() }),
+                _ => None,
+            };
+        }
+        if other < site || self.shape == Shape::Standby && other == 1 {
+            peer.rooms = PeerRooms::Listed;
+        }
+        peer
+    }
+
+    pub fn wait(&mut self, seconds: u64) {
+        self.network.advance(Duration::from_secs(seconds));
+    }
+
+    pub fn perform(&mut self, step: Step) {
+        if self.network.verbose {
+            println!("{:?} {step:?}", self.network.now);
+        }
+        match step {
+            Step::Say(site, number) => self.write(site, number, None),
+            Step::Post(site, number) => {
+                let file = File::upload(&mut self.network.sites[site], &user(site, 0), number as u64, &[300]);
+                self.write(site, number, Some(file));
+            }
+            Step::Remove(site, number) => self.remove(site, number),
+            Step::Wait(millis) => self.network.advance(Duration::from_millis(millis)),
+            Step::Cut(a, b) => self.cut(a, b),
+            Step::Mute(a, b) => self.network.cut(a, b, Duration::MAX),
+            Step::Isolate(site) => self.peers_of(site).for_each(|other| self.cut(site, other)),
+            Step::Heal(site) => self.peers_of(site).for_each(|other| self.network.heal(site, other)),
+            Step::Restart(site) => self.restart(site, CLOCK_ERROR * 2),
+            Step::RestartBehind(site) => self.restart(site, CLOCK_ERROR),
+            Step::BackUp(site) => self.backups[site] = self.network.back_up(site),
+            Step::Restore(site) => self.replace_store(site, self.backups[site].clone()),
+            Step::Rebuild(site) => {
+                self.replace_store(site, Model::default());
+                self.rebuilt.insert(site);
+                for message in self.written.values_mut() {
+                    message.rebuilds.insert(site);
+                }
+            }
+            Step::Recover(site) => self.recover(site, false),
+            Step::EndRecovery(site) => self.end_recovery(site),
+        }
+        self.network.route_output();
+    }
+
+    fn cut(&mut self, a: usize, b: usize) {
+        self.network.cut(a, b, Duration::MAX);
+        self.network.close_connection(a, b);
+        for (site, other) in [(a, b), (b, a)] {
+            self.network.report(site, || Input::Unreachable(domain(other).into()));
+        }
+    }
+
+    fn restart(&mut self, site: usize, clock_offset: Duration) {
+        self.restarts.insert(site);
+        self.network.clock_offsets[site] = clock_offset;
+        self.network.restart(site);
+        self.peers_of(site).for_each(|other| self.network.close_connection(site, other));
+    }
+
+    fn replace_store(&mut self, site: usize, store: Model) {
+        self.losses.insert(site);
+        for message in self.written.values_mut() {
+            message.losses.insert(site);
+        }
+        // A store cannot be replaced within a millisecond.
+        self.network.sites[site].crash();
+        self.wait(1);
+        self.network.sites[site].store().restore(store);
+        self.restart(site, self.network.clock_offsets[site]);
+        self.configure(site);
+    }
+
+    pub fn recover(&mut self, site: usize, trusts_all: bool) {
+        self.recoveries += 1;
+        self.rebuilt.remove(&site);
+        let trust = self.peers_of(site).filter(|_| trusts_all).map(|other| domain(other).into()).collect();
+        let request = RecoveryRequest { id: self.recoveries.to_string().into(), trust, former_hub: None };
+        self.network.admin(site, Command::Recover(request)).unwrap();
+    }
+
+    /// The administrator stops waiting for absent sites, but accepts no loss that more trust would avoid.
+    fn end_recovery(&mut self, site: usize) {
+        let record = self.network.sites[site].nodes().find_map(warren_node::Node::recovery);
+        if record.is_some_and(|it| it.ended.is_none() && it.sources.values().all(|source| source.untrusted == 0)) {
+            self.network.admin(site, Command::EndRecovery).unwrap();
+        }
+    }
+
+    /// Sends a stanza as the site's user, who first joins if necessary. Returns what the user gets at once.
+    fn send(&mut self, site: usize, name: &str, attributes: &str, children: &str) -> &[Stanza] {
+        let from = user(site, 0);
+        let to = room(site);
+        let roster = self.network.sites[site].nodes().find_map(|node| Some(node.room(&to)?.roster()));
+        if !roster.is_some_and(|roster| roster.iter().any(|(_, jid, ..)| jid.as_str() == from)) {
+            let join = format!("<x xmlns='{}'><history maxstanzas='0'/></x>", ns::MUC);
+            self.network.inject(site, &format!("<presence from='{from}' to='{to}/s{site}'>{join}</presence>"));
+            self.network.route_output();
+        }
+        let before = self.network.to_users.len();
+        self.network.inject(site, &format!("<{name} from='{from}' to='{to}' {attributes}>{children}</{name}>"));
+        self.network.route_output();
+        &self.network.to_users[before..]
+    }
+
+    fn write(&mut self, site: usize, number: usize, file: Option<File>) {
+        let body = format!("<body>m{number} {}</body>", file.as_ref().map(File::url).unwrap_or_default());
+        let echoes = self.send(site, "message", &format!("type='groupchat' id='m{number}'"), &body);
+        let mut echo = echoes.iter().filter(|echo| number_of(echo.head.id.as_deref()) == Some(number));
+        let stanza_id = echo.find_map(|echo| Some(echo.content.find("stanza-id", ns::SID)?.attr("id")?.into()));
+        if let Some(stanza_id) = stanza_id {
+            self.written.insert(
+                number,
+                Written {
+                    site,
+                    stanza_id,
+                    file,
+                    is_removed: false,
+                    losses: BTreeSet::new(),
+                    rebuilds: BTreeSet::new(),
+                },
+            );
+        }
+    }
+
+    fn remove(&mut self, site: usize, number: usize) {
+        let Some(message) = self.written.get_mut(&number) else { return };
+        message.is_removed = true;
+        let id = message.stanza_id.clone();
+        if message.site == site {
+            let retract = format!("<retract xmlns='{}' id='{id}'/>", ns::RETRACT);
+            self.send(site, "message", &format!("type='groupchat' id='r{number}'"), &retract);
+        } else {
+            let moderate =
+                format!("<moderate xmlns='{}' id='{id}'><retract xmlns='{}'/></moderate>", ns::MODERATE, ns::RETRACT);
+            self.send(site, "iq", "type='set' id='moderate'", &moderate);
+        }
+    }
+
+    /// The users' messages in a site's log, each with its number.
+    pub fn stored(&mut self, site: usize) -> Vec<(usize, Message)> {
+        let room: BareJid = room(site);
+        if self.network.room_rows(site, &room).is_none() {
+            return Vec::new();
+        }
+        let rows = self.network.room_log(site, &room).into_iter().filter(|row| row.kind == LogKind::Message);
+        let decode = |payload: Vec<u8>| match Payload::decode(&payload)? {
+            Payload::Message(message) => Some((number_of(message.id.as_deref())?, message)),
+            _ => None,
+        };
+        rows.filter_map(|row| decode(row.payload)).collect()
+    }
+}

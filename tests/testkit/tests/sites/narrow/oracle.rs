@@ -1,0 +1,201 @@
+//! Ends all faults, and lets each administrator do what `status` advises. Every site must then have each message,
+//! removal and file that any site has kept, and the links must be silent.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use warren_model::files::FileState;
+use warren_model::recovery::SourceProgress;
+use warren_node::Node;
+use warren_testkit::memory::to_xml;
+
+use super::fleet::{FIRST_GREETING, Fleet, number_of};
+use super::plan::{Shape, Step};
+use crate::trees::world::user;
+
+/// Includes the delay of the audit after a sync.
+const ROUND_SECONDS: u64 = 360;
+/// Outlasts the shortest interval between two audits.
+const MAX_ROUNDS: usize = 14;
+
+#[derive(Debug)]
+pub struct Failure {
+    pub kind: &'static str,
+    #[expect(dead_code, reason = "it is only printed")]
+    pub details: String,
+}
+
+/// A way in which a run falls short without failing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Excuse {
+    /// Each site that had a message has lost it.
+    LostEverywhere,
+    /// A site and its upstream site were both rebuilt, so neither knows that the site may read another site's message.
+    Withheld,
+}
+
+impl Excuse {
+    /// The share of the seeds that may use the excuse.
+    pub fn ceiling_percent(self) -> u64 {
+        match self {
+            Self::LostEverywhere => 20,
+            Self::Withheld => 2,
+        }
+    }
+}
+
+/// The numbers of the messages of which some site has each part when the faults end.
+#[derive(Default)]
+struct Kept {
+    messages: BTreeSet<usize>,
+    removals: BTreeSet<usize>,
+    files: BTreeSet<usize>,
+}
+
+fn fail<T>(kind: &'static str, details: String) -> Result<T, Failure> {
+    Err(Failure { kind, details })
+}
+
+pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
+    let sites = 0..fleet.shape.sites();
+    // A message that is in flight may be the last copy.
+    fleet.network.advance(Duration::from_millis(400));
+    let kept = kept(fleet);
+    let mut excuses = BTreeSet::new();
+    for (number, message) in fleet.written.iter().filter(|(number, _)| !kept.messages.contains(number)) {
+        if !message.losses.contains(&message.site) {
+            return fail("message not stored", format!("m{number}"));
+        }
+        excuses.insert(Excuse::LostEverywhere);
+    }
+    sites.clone().for_each(|site| fleet.perform(Step::Heal(site)));
+    let mut result = Ok(());
+    for _ in 0..MAX_ROUNDS {
+        fleet.wait(ROUND_SECONDS - 60);
+        fleet.network.clear_traffic();
+        fleet.wait(60);
+        let advised: Vec<_> = sites.clone().filter(|site| is_recovery_advised(fleet, *site)).collect();
+        excuses.remove(&Excuse::Withheld);
+        result = sites.clone().try_for_each(|site| check_site(fleet, site, &kept, &mut excuses));
+        if result.is_ok() && !advised.is_empty() {
+            result = fail("recovery still advised", format!("{advised:?}"));
+        }
+        result = result.and_then(|()| check_silence(fleet));
+        if result.is_ok() {
+            break;
+        }
+        for site in advised {
+            fleet.recover(site, true);
+        }
+    }
+    result?;
+    sites.clone().try_for_each(|site| check_shown(fleet, site, &kept))?;
+    check_repairs(fleet)?;
+    Ok(excuses.into_iter().collect())
+}
+
+fn kept(fleet: &mut Fleet) -> Kept {
+    let mut kept = Kept::default();
+    for site in 0..fleet.shape.sites() {
+        for (number, message) in fleet.stored(site) {
+            kept.messages.insert(number);
+            kept.removals.extend(message.retracted.map(|_| number));
+            kept.files.extend(has_file(fleet, site, number).then_some(number));
+        }
+    }
+    kept
+}
+
+fn has_file(fleet: &mut Fleet, site: usize, number: usize) -> bool {
+    let file = fleet.written.get(&number).and_then(|message| message.file.as_ref());
+    file.and_then(|file| file.row(&mut fleet.network.sites[site])).is_some_and(|row| row.state == FileState::Complete)
+}
+
+fn node(fleet: &Fleet, site: usize) -> &Node {
+    fleet.network.sites[site].nodes().next().unwrap()
+}
+
+/// The problems `RecoveryNeeded` and `RecoveryIncomplete`, and the step of the manual that follows a rebuild.
+fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
+    let node = node(fleet, site);
+    // No remedy is left for a file that a trusted source lacks.
+    let has_remedy =
+        |it: &SourceProgress| it.untrusted > 0 || it.failed_rooms > 0 || it.lost_files > 0 && !it.is_trusted;
+    let record = node.recovery().filter(|record| record.ended.is_some() && !record.is_accepted);
+    let is_incomplete = record.is_some_and(|record| record.sources.values().any(has_remedy));
+    fleet.rebuilt.contains(&site) || node.has_detected_loss() || node.lacks_messages() || is_incomplete
+}
+
+fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
+    let stored = fleet.stored(site);
+    for number in &kept.messages {
+        let details = format!("m{number} on site {site}");
+        let copies: Vec<_> = stored.iter().filter(|(other, _)| other == number).collect();
+        let must_be_removed = kept.removals.contains(number);
+        let may_be_removed = fleet.written.get(number).is_some_and(|message| message.is_removed);
+        match copies[..] {
+            // A removal can overtake its message.
+            [] if must_be_removed => {}
+            [] if may_be_withheld(fleet, site, *number) => drop(excuses.insert(Excuse::Withheld)),
+            [] => return fail("message missing", details),
+            [(_, message)] if message.retracted.is_some() => {
+                if !may_be_removed {
+                    return fail("message removed", details);
+                }
+            }
+            [_] if must_be_removed => return fail("removal missing", details),
+            [_] if kept.files.contains(number) && !has_file(fleet, site, *number) => {
+                return fail("file missing", details);
+            }
+            [_] => {}
+            _ => return fail("message doubled", details),
+        }
+    }
+    Ok(())
+}
+
+fn may_be_withheld(fleet: &Fleet, site: usize, number: usize) -> bool {
+    let Some(message) = fleet.written.get(&number) else { return false };
+    let is_ship = site > usize::from(fleet.shape == Shape::Standby);
+    is_ship && message.site != site && message.rebuilds.contains(&site) && message.rebuilds.contains(&0)
+}
+
+/// Rooms keep measuring a clock that is wrong.
+fn check_silence(fleet: &Fleet) -> Result<(), Failure> {
+    let mut stanzas = fleet.network.carried_to.iter().flatten().filter(|stanza| !to_xml(stanza).contains("<clock "));
+    match stanzas.find(|stanza| stanza.head.to.as_ref().is_some_and(|to| to.node().is_some())) {
+        Some(stanza) => fail("link not silent", to_xml(stanza)),
+        None => Ok(()),
+    }
+}
+
+/// A user whose site has kept its data gets each message. Only a restart may repeat one.
+fn check_shown(fleet: &Fleet, site: usize, kept: &Kept) -> Result<(), Failure> {
+    if fleet.losses.contains(&site) {
+        return Ok(());
+    }
+    let user = user(site, 0);
+    let received = fleet.network.to_users.iter().filter(|it| it.head.to.as_ref().is_some_and(|to| to.as_str() == user));
+    let shown: Vec<_> = received.filter_map(|stanza| number_of(stanza.head.id.as_deref())).collect();
+    for number in kept.messages.iter().filter(|it| **it < FIRST_GREETING && !kept.removals.contains(it)) {
+        match shown.iter().filter(|other| *other == number).count() {
+            0 => return fail("message not shown", format!("m{number} on site {site}")),
+            2.. if !fleet.restarts.contains(&site) => {
+                return fail("message shown twice", format!("m{number} on site {site}"));
+            }
+            _ => {}
+        }
+    }
+    Ok(())
+}
+
+/// The audit must not hide a bug in the sequence.
+fn check_repairs(fleet: &Fleet) -> Result<(), Failure> {
+    let repaired = |site| node(fleet, site).peerings().map(|peering| peering.archive.repaired).sum::<u64>();
+    match (0..fleet.shape.sites()).find(|site| repaired(*site) > 0) {
+        Some(site) if fleet.losses.is_empty() && fleet.shape == Shape::Star => {
+            fail("needless repair", format!("site {site}"))
+        }
+        _ => Ok(()),
+    }
+}

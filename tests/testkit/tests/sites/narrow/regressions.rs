@@ -1,0 +1,71 @@
+//! Plans that have failed.
+
+use super::plan::Shape::{Candidates, Standby, Star};
+use super::plan::Step::{
+    BackUp, Cut, EndRecovery, Heal, Isolate, Post, Rebuild, Recover, Remove, Restart, RestartBehind, Restore, Say, Wait,
+};
+use super::plan::{Plan, Shape, Step};
+
+#[track_caller]
+fn check(shape: Shape, steps: &[Step]) {
+    super::run(&Plan { shape, steps: steps.to_vec() }, true).unwrap();
+}
+
+#[test]
+fn restored_site_without_a_clock_battery_reuses_no_id() {
+    let first_life = [RestartBehind(1), BackUp(1), RestartBehind(1), Say(1, 0), Say(1, 1), Wait(20_000)];
+    check(Star, &[&first_life[..], &[Isolate(1), Restore(1), Say(1, 2), Say(1, 3), Say(1, 4)]].concat());
+}
+
+#[test]
+fn ship_that_recovers_before_its_hub_gets_its_own_messages_and_files() {
+    check(Star, &[Post(1, 0), Say(1, 1), Wait(9000), Rebuild(0), Rebuild(1), Wait(30_000), Recover(1), Wait(60_000)]);
+}
+
+#[test]
+fn message_that_only_an_absent_ship_has_returns_after_the_recovery_has_ended() {
+    let loss = [Isolate(1), Post(2, 0), Wait(20_000), Isolate(2), Rebuild(0), Heal(1), Recover(0), Wait(60_000)];
+    check(Star, &[&loss[..], &[EndRecovery(0)]].concat());
+}
+
+#[test]
+fn moderation_applies_although_its_message_arrives_later_on_another_route() {
+    let before = [Cut(0, 1), Say(0, 0), Wait(2000), Remove(2, 0), Cut(0, 2), Wait(120_000)];
+    check(Candidates, &[&before[..], &[Heal(1), Wait(60_000)]].concat());
+}
+
+#[test]
+fn message_that_a_lost_hub_has_acknowledged_is_shown_on_the_ship_that_was_offline() {
+    check(Star, &[Isolate(2), Say(1, 0), Wait(20_000), Rebuild(0), Recover(0), Wait(200_000)]);
+}
+
+#[test]
+fn quiet_site_joins_its_rebuilt_upstream_site_again() {
+    check(Candidates, &[Wait(400_000), Rebuild(0), Say(3, 0)]);
+}
+
+#[test]
+fn restarted_candidate_stops_asking_a_site_that_has_left_it() {
+    check(Candidates, &[Isolate(0), Wait(400_000), RestartBehind(1)]);
+}
+
+#[test]
+fn recovery_shows_the_messages_that_its_site_has_never_had() {
+    check(Standby, &[Say(1, 0), Isolate(0), Wait(30_000), Rebuild(1)]);
+    check(Candidates, &[Say(2, 0), Restart(0), Recover(0)]);
+}
+
+#[test]
+fn message_from_a_new_candidate_s_archive_is_shown() {
+    check(Candidates, &[Restore(1), Recover(1), Say(0, 0), Cut(2, 0), Wait(400_000)]);
+}
+
+#[test]
+fn rebuilt_site_that_first_joins_another_candidate_learns_of_its_loss() {
+    check(Candidates, &[Isolate(0), Restart(0), Rebuild(3), Recover(3), EndRecovery(3), Wait(76_000)]);
+}
+
+#[test]
+fn upstream_site_reports_a_relayed_message_that_it_has_refused_and_its_origin_has_lost() {
+    check(Candidates, &[Say(2, 0), Post(1, 1), Isolate(0), Wait(50_000), Restore(1)]);
+}
