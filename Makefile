@@ -27,7 +27,7 @@ export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: release-build run-build sim-build fuzz-build bench-build sites-bench-build test-run
+.PHONY: sim-narrow release-build run-build sim-build fuzz-build bench-build sites-bench-build test-run
 .PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
@@ -203,6 +203,9 @@ sim-build:
 
 sim: sim-build   ## Run the simulator on SEEDS seeds, starting at FROM (SIM_LINK=auto, slow or hf for the compact link, SIM_DIRECT=1 for direct clients, SIM_TREE=1 for trees, SIM_SWARM=1 to draw the options, SIM_FLAGS for any other)
 	$(OUT)/warren-sim --seeds $(SEEDS) --from $(FROM) $(if $(SIM_LINK),--link $(SIM_LINK)) $(if $(SIM_DIRECT),--direct) $(if $(SIM_TREE),--tree) $(if $(SIM_DELIVERY),--delivery --reactions) $(if $(SIM_FILES),--files) $(if $(SIM_SWARM),--swarm) $(SIM_FLAGS)
+
+sim-narrow:      ## Run the narrow simulator on SEEDS seeds, starting at FROM
+	SEED=$(FROM) SEEDS=$(SEEDS) $(TEST) --test sites narrow::every -- --nocapture
 
 FUZZ_FLAGS = $(if $(filter dev,$(PROFILE)),--dev) --fuzz-dir tests/fuzz -s none
 fuzz fuzz-build: export PATH := $(PATH):$(abspath $(TARGET))/cargo-fuzz/bin

@@ -2,6 +2,7 @@
 
 mod access;
 mod all_sites;
+mod audit;
 mod guards;
 mod hub_change;
 mod identity;
@@ -109,7 +110,7 @@ async fn a_code_pairs_exactly_one_site() {
     let mut ashore = hub.say("anyone there?").await;
     let _aboard = ship.say("ahoy").await;
     ashore.expect_body("ahoy").await.unwrap();
-    assert_eq!(hub.ok("peer check ship.lit").await.matches('✓').count(), 5);
+    assert_eq!(hub.ok("peer check ship.lit").await.matches('✓').count(), 6);
     hub.wait_for_finding("peers", "paired").await;
     assert!(!ship.ok("rooms").await.contains("board"));
 }

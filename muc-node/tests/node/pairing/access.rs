@@ -10,13 +10,13 @@ use crate::site::{Fleet, HUB, SHAREABLE, Site};
 
 const SHIP: usize = 1;
 
-async fn recover(site: &Site, flags: &str) {
+pub(super) async fn recover(site: &Site, flags: &str) {
     site.ok(&format!("recover {flags}")).await;
     site.wait_for_finding("status -o json", "\"ended\"").await;
 }
 
 /// The bodies in the room's log that start with `#`.
-async fn marked(site: &Site, room: &str) -> Vec<String> {
+pub(super) async fn marked(site: &Site, room: &str) -> Vec<String> {
     let log = site.log(room).await;
     let bodies = log.iter().filter_map(|entry| entry["body"].as_str()?.strip_prefix('#'));
     let mut bodies: Vec<_> = bodies.map(str::to_owned).collect();

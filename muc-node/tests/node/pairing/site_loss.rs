@@ -89,6 +89,7 @@ async fn hub_and_ship_are_rebuilt_from_identities_that_predate_their_pairing() {
     hub.assert_fails("peer save-identity identity.yaml", "run `peer restore-identity` instead").await;
     follow(hub, RESTORE).await;
     hub.expect_once("ops", &["meanwhile"]).await;
+    hub.ok("recover --wait --trust ship.example").await;
     talk(&fleet.sites, "after").await;
 
     let ship = &mut fleet.sites[SHIP];
@@ -96,6 +97,7 @@ async fn hub_and_ship_are_rebuilt_from_identities_that_predate_their_pairing() {
     declare_identity(ship);
     ship.lose_store().await;
     ship.wait_until_shared().await;
+    ship.ok("recover --wait").await;
     talk(&fleet.sites, "new ship").await;
 }
 

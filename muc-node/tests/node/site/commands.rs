@@ -76,6 +76,6 @@ impl Site {
 
     /// Waits until this ship's room `ops`, and no other, has joined the hub's.
     pub async fn wait_until_shared(&self) {
-        self.wait_for("peer check hub", "✓ rooms: 1 joined (ops)").await;
+        self.wait_for_finding("peer check hub", "✓ rooms: 1 joined (ops)").await;
     }
 }

@@ -1,0 +1,128 @@
+//! Sites find out that their archives differ, and repair that.
+
+use anyhow::Result;
+
+use super::access::{marked, recover};
+use super::site_loss::declare_identity;
+use crate::common::eventually;
+use crate::site::{Fleet, HUB, Site};
+
+const SHIP: usize = 1;
+const TUG: usize = 2;
+const DOMAINS: [&str; 3] = ["hq.lit", "ship.lit", "tug.lit"];
+
+async fn rebuild(site: &mut Site) {
+    site.ok("peer save-identity identity.yaml").await;
+    declare_identity(site);
+    site.lose_store().await;
+}
+
+async fn expect_marked(site: &Site, body: &str) {
+    let description = format!("{body} on {}", site.name());
+    eventually(&description, async || marked(site, "ops").await.iter().any(|it| it == body)).await;
+}
+
+/// A hub and two ships, each of which has a message of each.
+async fn fleet_in_use() -> Fleet<3> {
+    let fleet = Fleet::paired(DOMAINS).await;
+    for author in &fleet.sites {
+        drop(author.say(&format!("#{}", author.name())).await);
+        for site in &fleet.sites {
+            expect_marked(site, author.name()).await;
+        }
+    }
+    fleet
+}
+
+#[tokio::test]
+async fn peer_check_notices_deleted_rows_and_the_messages_return() -> Result<()> {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &mut fleet.sites;
+    for (site, count) in [(&*hub, 130), (&*ship, 20)] {
+        let mut client = site.enter(&site.room("ops")).await?;
+        for number in 0..count {
+            client.send_groupchat(&site.room("ops"), &format!("#{} {number}", site.name())).await?;
+        }
+        for receiver in [&*hub, &*ship] {
+            expect_marked(receiver, &format!("{} {}", site.name(), count - 1)).await;
+        }
+    }
+    ship.wait_for("peer check hub", "✓ archives: this site has the same messages as the peer in 1 room\n").await;
+    ship.wait_for_finding("status", "archives found equal").await;
+
+    ship.stop().await;
+    let store = rusqlite::Connection::open(ship.path("rooms.db"))?;
+    for (ingress, count) in [("IS NOT NULL", 95), ("IS NULL", 5)] {
+        let rows = format!(
+            "SELECT room, seq FROM log WHERE ingress {ingress} AND instr(payload, CAST('<body>#' AS BLOB)) > 0"
+        );
+        let delete = format!("DELETE FROM log WHERE (room, seq) IN ({rows} ORDER BY random() LIMIT {count})");
+        assert_eq!(store.execute(&delete, [])?, count);
+    }
+    drop(store);
+    ship.start().await;
+
+    let report = ship.wait_for_finding("peer check hub", "archives:").await;
+    assert!(report.contains("× archives: this site still lacks 5 messages"), "{report}");
+    assert_eq!(marked(ship, "ops").await.len(), 145);
+    ship.wait_for_finding("status", "RecoveryNeeded").await;
+    hub.wait_for_finding("peer check ship.lit", "× archives: the peer lacks messages in 1 room").await;
+
+    ship.ok("recover --wait").await;
+    assert_eq!(marked(ship, "ops").await, marked(hub, "ops").await);
+    hub.wait_for("peer check ship.lit", "✓ archives").await;
+    ship.wait_until("status", |status| status.contains("archives found equal") && !status.contains("RecoveryNeeded"))
+        .await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn ship_that_recovers_before_its_lost_hub_gets_its_own_messages() {
+    let mut fleet = fleet_in_use().await;
+    let [hub, ship, _] = &mut fleet.sites;
+    ship.stop().await;
+    rebuild(hub).await;
+    ship.start().await;
+    rebuild(ship).await;
+    recover(ship, "").await;
+    recover(hub, "--trust tug.lit").await;
+    expect_marked(ship, ship.name()).await;
+}
+
+#[tokio::test]
+async fn message_of_a_ship_that_returns_after_the_hub_s_recovery_reaches_every_site() {
+    let mut fleet = fleet_in_use().await;
+    fleet.cut(HUB, SHIP);
+    drop(fleet.sites[TUG].say("#only the tug has this").await);
+    expect_marked(&fleet.sites[HUB], "only the tug has this").await;
+    fleet.sites[TUG].wait_for(&format!("delivery {}", fleet.sites[TUG].room("ops")), "stored").await;
+    fleet.cut(HUB, TUG);
+    rebuild(&mut fleet.sites[HUB]).await;
+    fleet.heal(HUB, SHIP);
+    let [hub, ship, tug] = &fleet.sites;
+    hub.ok("recover --trust ship.lit").await;
+    expect_marked(hub, hub.name()).await;
+    hub.ok("recover --end").await;
+
+    fleet.heal(HUB, TUG);
+    // The audit would follow by itself within five minutes.
+    tug.wait_for("peer check hub", "✓ rooms").await;
+    for site in [hub, ship] {
+        expect_marked(site, "only the tug has this").await;
+    }
+}
+
+#[tokio::test]
+async fn ship_that_was_offline_shows_a_message_that_the_lost_hub_had_acknowledged() -> Result<()> {
+    let mut fleet = fleet_in_use().await;
+    let mut user = fleet.sites[TUG].enter(&fleet.sites[TUG].room("ops")).await?;
+    fleet.cut(HUB, TUG);
+    drop(fleet.sites[SHIP].say("#mayday").await);
+    fleet.sites[SHIP].wait_for(&format!("delivery {}", fleet.sites[SHIP].room("ops")), "stored").await;
+    rebuild(&mut fleet.sites[HUB]).await;
+    fleet.sites[HUB].ok("recover --trust ship.lit").await;
+    expect_marked(&fleet.sites[HUB], "mayday").await;
+    fleet.heal(HUB, TUG);
+    user.expect_body("#mayday").await?;
+    Ok(())
+}
