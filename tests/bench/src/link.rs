@@ -3,6 +3,7 @@
 //! The nodes run in network namespaces, and use TLS over a [`ShapedLink`]. The figures depend on the link and not on
 //! the machine, so their bounds are absolute. The measurements mostly wait, and therefore all run at the same time.
 
+mod audit;
 mod auto;
 mod files;
 mod overtaking;
@@ -65,6 +66,8 @@ const MEASUREMENTS: &[(&str, Measurement)] = &[
     ("link-page", page::bytes),
     ("link-cut", reconnect::against_backlog),
     ("link-rooms", reconnect::quiet_rooms),
+    ("link-audit", audit::daily_bytes),
+    ("link-audit", audit::large_room),
     ("link-conversations", reconnect::quiet_conversations),
     ("link-preview", files::preview),
     ("link-file", files::rate_and_delay),

@@ -65,6 +65,18 @@ impl Site {
         Ok(())
     }
 
+    /// Adds fields to the spec of the MucService.
+    pub async fn configure(&self, fields: &str) -> Result<()> {
+        let path = self.setup.dir.path().join("manifests/site.yaml");
+        let manifests = std::fs::read_to_string(&path)?;
+        std::fs::write(path, manifests.replacen("spec:\n", &format!("spec:\n{fields}"), 1))?;
+        self.command(&["reload"]).await.map(drop)
+    }
+
+    pub fn store_path(&self) -> std::path::PathBuf {
+        self.setup.dir.path().join("rooms.db")
+    }
+
     pub fn domain(&self) -> String {
         domain(&self.name)
     }

@@ -208,18 +208,15 @@ pub struct Missing {
 }
 
 impl Missing {
-    /// Returns whether the entry is news.
+    /// Returns whether the entry is certainly news. One that is only counted may have been counted before.
     pub fn insert(&mut self, key: Key, is_reported: bool) -> bool {
         if self.keys.contains(&key) {
             return false;
         }
-        if self.keys.len() < MAX_MISSING_KEYS {
-            self.keys.insert(key);
-        } else {
-            self.more += 1;
-        }
+        let is_new = self.keys.len() < MAX_MISSING_KEYS && self.keys.insert(key);
+        self.more += u64::from(!is_new);
         self.is_unreported |= !is_reported;
-        true
+        is_new
     }
 
     /// Drops the count of further entries, which a comparison of the whole archive is about to repeat.
@@ -291,6 +288,13 @@ mod tests {
         restored.receive(&sender.begin_check(Tally::default(), false, at(9)), Seq(1), at(9));
         assert!(restored.must_compare);
         assert_eq!(restored.intact_since, Some(at(9)));
+    }
+
+    #[test]
+    fn entries_beyond_the_limit_are_counted_but_start_no_further_search() {
+        let mut missing = Missing::default();
+        let news = (0..MAX_MISSING_KEYS as u64 + 2).filter(|key| missing.insert(*key, false)).count();
+        assert_eq!((news, missing.unreported()), (MAX_MISSING_KEYS, MAX_MISSING_KEYS as u64 + 2));
     }
 
     #[test]
