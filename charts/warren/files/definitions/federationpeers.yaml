@@ -842,6 +842,13 @@ spec:
                 description: The state of the peer, and what it has reported about itself.
                 nullable: true
                 properties:
+                  archivesEqualAt:
+                    description: >-
+                      When an audit last found that both sites have the same messages. Absent while
+                      they differ.
+                    format: date-time
+                    nullable: true
+                    type: string
                   expires:
                     description: The expiry of the pairing code, in the states Invited and Expired.
                     format: date-time
