@@ -1,4 +1,4 @@
-//! Measures what the audit costs. `peer check` stands in for the daily timer, and adds one request of its own.
+//! Measures the bytes and the CPU time of the audit. `peer check` starts it, so the bytes include that command's ping.
 
 use std::time::Duration;
 

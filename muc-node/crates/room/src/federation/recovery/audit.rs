@@ -113,7 +113,7 @@ impl Recoveries {
     }
 
     pub(in crate::federation) fn archive_status(&self, state: &FederationState, peer: &BareJid) -> ArchiveStatus {
-        // Another source may be about to supply what is missing.
+        // Missing entries are not reported during a comparison, which may still fetch them.
         let pull = self.pulls.get(peer);
         let missing = pull.map(|pull| pull.missing.unreported()).filter(|count| *count > 0);
         let is_searching =
