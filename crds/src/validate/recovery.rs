@@ -48,5 +48,6 @@ pub(super) fn check(
         id: spec.id.as_str().into(),
         trust: domains("spec.recovery.trust", &spec.trust, finding),
         former_hub: spec.former_hub.as_ref().and_then(|hub| domain("spec.recovery.formerHub", hub, finding)),
+        ..RecoveryRequest::default()
     })
 }

@@ -31,7 +31,7 @@ pub(crate) async fn handle(context: &Arc<Context>, request: Request, out: &Sink)
     let outcome = match request {
         Request::Occupants { room } => return rooms::list_occupants(context, &room, out).await,
         Request::Delivery { room, id } => return rooms::show_delivery(context, &room, id, out).await,
-        Request::Recover { trust, former_hub } => recover::start(context, trust, former_hub).await,
+        Request::Recover { trust, release, former_hub } => recover::start(context, trust, release, former_hub).await,
         Request::EndRecovery => recover::end(context).await,
         Request::Bans { room } => {
             let bans = match &room {

@@ -157,6 +157,7 @@ impl Snapshot {
         if health.is_link_online() {
             domains::diagnose(&sample, &mut findings);
             peers::diagnose(&sample, &mut findings);
+            recovery::explain_refusals(&mut findings);
         }
         let problems = lock(&observations.tracker).update(findings, now);
         Self { sample, certificates, files, backup, problems }

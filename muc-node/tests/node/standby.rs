@@ -40,7 +40,10 @@ struct Scenario {
 impl Scenario {
     /// Starts the sites with a user on each of `occupied`. Only the hub's user writes.
     async fn start(occupied: &[usize]) -> Result<Self> {
-        let mut fleet = Fleet::with_certificates(DOMAINS).await;
+        Self::start_in(Fleet::with_certificates(DOMAINS).await, occupied).await
+    }
+
+    async fn start_in(mut fleet: Fleet<3>, occupied: &[usize]) -> Result<Self> {
         for (site, uplink) in UPLINKS.into_iter().enumerate() {
             let owner = format!("affiliations: {{entries: [{{jid: alice@{}, affiliation: Owner}}]}}", DOMAINS[site]);
             fleet.sites[site].declare_room("ops", &format!("{owner}, federation: {{jidExposure: Real{uplink}}}"));
@@ -160,4 +163,74 @@ async fn moderation_applies_to_a_message_that_arrives_later_by_another_route() -
     let log = standby.log("ops").await;
     assert_eq!(log.iter().find(|entry| entry["body"] == "m1"), None);
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn erasure_covers_both_routes_and_reports_each_other_site_as_confirmed() -> Result<()> {
+    let mut scenario = Scenario::start(&[HUB, STANDBY, SHIP]).await?;
+    scenario.user(SHIP)?.send_groupchat(&room(SHIP), "anybody there?").await?;
+    scenario.user(STANDBY)?.expect_body("anybody there?").await?;
+    scenario.fail_over().await?;
+    scenario.return_to_hub().await?;
+    scenario.fleet.heal(SHIP, STANDBY);
+    let [hub, standby, ship] = &scenario.fleet.sites;
+    ship.ok("erase alice@ship.lit --yes").await;
+    let report = ship.wait_for("erase alice@ship.lit", "Confirmed by: rooms.hub.lit, rooms.standby.lit\n").await;
+    assert!(!report.contains(": rooms.ship.lit"), "{report}");
+    for site in [hub, standby] {
+        assert!(!site.ok("log ops").await.contains("anybody"));
+    }
+    Ok(())
+}
+
+mod system {
+    use warren_model::query::MAX_FOREIGN_IDS;
+
+    use super::*;
+    use crate::site::SERVICE_FILE;
+
+    /// Reads up to the message `last`, and returns the number of numbered messages.
+    async fn count_until(user: &mut DirectClient, last: &str) -> Result<usize> {
+        let mut count = 0;
+        loop {
+            let message = user.expect(last, |stanza| stanza.has_child("body", ns::CLIENT)).await?;
+            let body = message.get_child("body", ns::CLIENT).map(Element::text).unwrap_or_default();
+            count += usize::from(body.starts_with('#'));
+            if body == last {
+                return Ok(count);
+            }
+        }
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn failover_that_outlasts_the_recent_ids_and_the_retention_repeats_no_message() -> Result<()> {
+        const BATCH: usize = 200;
+        const MESSAGES: usize = MAX_FOREIGN_IDS + 2 * BATCH;
+        let fleet = Fleet::with_certificates(DOMAINS).await;
+        for site in &fleet.sites {
+            let limits = "limits: {messagesPerSecond: 10000, stanzasPerSecond: 10000, bytesPerSecond: 10000000}";
+            site.edit(SERVICE_FILE, "spec:\n", &format!("spec:\n  {limits}\n"));
+        }
+        let mut scenario = Scenario::start_in(fleet, &[HUB, STANDBY, SHIP]).await?;
+        scenario.fail_over().await?;
+        scenario.user(HUB)?.expect_body("anybody?").await?;
+        scenario.fleet.cut(STANDBY, HUB);
+        for first in (0..MESSAGES).step_by(BATCH) {
+            for n in first..first + BATCH {
+                scenario.user(SHIP)?.send_groupchat(&room(SHIP), &format!("#{n}")).await?;
+            }
+            for site in [SHIP, STANDBY] {
+                count_until(scenario.user(site)?, &format!("#{}", first + BATCH - 1)).await?;
+            }
+        }
+        scenario.user(STANDBY)?.send_groupchat(&room(STANDBY), "end of the standby's backlog").await?;
+
+        scenario.fleet.cut(SHIP, STANDBY);
+        scenario.fleet.heal(SHIP, HUB);
+        scenario.user(SHIP)?.send_groupchat(&room(SHIP), "end of the ship's backlog").await?;
+        assert_eq!(count_until(scenario.user(HUB)?, "end of the ship's backlog").await?, MESSAGES);
+        scenario.fleet.heal(STANDBY, HUB);
+        assert_eq!(count_until(scenario.user(HUB)?, "end of the standby's backlog").await?, 0);
+        Ok(())
+    }
 }

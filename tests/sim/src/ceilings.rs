@@ -1,5 +1,7 @@
-//! Limits how much reordering the checker may excuse in a long run. Each case is a known limitation, but a rise in
-//! their number is a regression.
+//! Limits how much the checker may excuse in a long run. Each case is a known limitation, but a rise in their number
+//! is a regression.
+
+use std::collections::BTreeMap;
 
 /// A shorter run is not judged, because the cases cluster in a few seeds.
 const MIN_SEEDS: u64 = 1000;
@@ -7,6 +9,60 @@ const MIN_SEEDS: u64 = 1000;
 const MAX_OUTDATED_VIEWS_PER_THOUSAND: u64 = 20;
 /// The ceiling for messages that first reach a client after a later one, per 1,000 received messages.
 const MAX_LATE_DELIVERIES_PER_THOUSAND: u64 = 5;
+
+/// Why two sites may differ at the end of a run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Excuse {
+    /// A replica and its primary room lack each other's messages after a loss, because they have no audit.
+    Replica,
+    /// A shared room was lost with its source, and nobody has recovered it.
+    SourceLost,
+    /// The subjects differ after a loss. The audit does not cover them.
+    SubjectAfterLoss,
+    /// The subjects differ, and a clock was wrong.
+    SubjectWithWrongClock,
+}
+
+impl Excuse {
+    /// The share of the seeds of a swarm that may use the excuse.
+    fn ceiling_percent(self) -> u64 {
+        match self {
+            Self::Replica | Self::SubjectAfterLoss | Self::SubjectWithWrongClock => 3,
+            Self::SourceLost => 15,
+        }
+    }
+}
+
+/// The number of seeds that have used each excuse.
+#[derive(Clone, Debug, Default)]
+pub struct Excuses(BTreeMap<Excuse, u64>);
+
+impl Excuses {
+    /// Notes an excuse of a single seed.
+    pub fn record(&mut self, excuse: Excuse) {
+        self.0.insert(excuse, 1);
+    }
+
+    /// Adds the excuses of other seeds.
+    pub fn add(&mut self, other: &Self) {
+        for (excuse, seeds) in &other.0 {
+            *self.0.entry(*excuse).or_default() += seeds;
+        }
+    }
+
+    /// The counts with their ceilings for a run of `seeds`, on one line.
+    pub fn summary(&self, seeds: u64) -> String {
+        let describe = |(excuse, count): (&Excuse, &u64)| {
+            format!("{count} {excuse:?} (ceiling {})", seeds * excuse.ceiling_percent() / 100)
+        };
+        if self.0.is_empty() { "none".to_owned() } else { self.0.iter().map(describe).collect::<Vec<_>>().join(", ") }
+    }
+
+    /// Whether a long run of `seeds` has exceeded a ceiling.
+    pub fn exceed_ceiling(&self, seeds: u64) -> bool {
+        seeds >= MIN_SEEDS && self.0.iter().any(|(excuse, count)| *count > seeds * excuse.ceiling_percent() / 100)
+    }
+}
 
 /// What the checker has excused in a range of seeds.
 #[derive(Clone, Copy, Debug, Default)]

@@ -318,6 +318,8 @@ pub struct History {
     /// If set, the room on site 1 is a replica that follows the message order of the room on site 0. The policy decides
     /// whether the replica accepts messages while it cannot reach site 0.
     pub replica: Option<OutagePolicy>,
+    /// Each site has had an administrator who follows its status after a loss.
+    pub has_administrators: bool,
     /// The timers of sites 0 and 1 for each other. All other peerings have the default timers.
     pub peer_timers: PeerTimers,
     /// The pairs of a site and a peer for which it has `catchUp: LiveFirst`.

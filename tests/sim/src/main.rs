@@ -7,7 +7,7 @@ use std::time::Instant;
 
 use clap::{Parser, ValueEnum};
 use warren_model::LinkProfile;
-use warren_sim::ceilings::Excused;
+use warren_sim::ceilings::{Excused, Excuses};
 use warren_sim::coverage::Coverage;
 use warren_sim::fault::{CutCounts, FaultCounts};
 use warren_sim::history::direct::DirectCounts;
@@ -155,6 +155,7 @@ struct Totals {
     outdated_views: usize,
     late_deliveries: usize,
     overtakings: usize,
+    excuses: Excuses,
     file_copies: usize,
     /// The wrapping sum of all trace hashes, which does not depend on the order in which the runs finish.
     traces: u64,
@@ -177,6 +178,7 @@ impl Totals {
         self.outdated_views += outcome.outdated_views;
         self.late_deliveries += outcome.late_deliveries;
         self.overtakings += outcome.overtakings;
+        self.excuses.add(&outcome.excuses);
         self.file_copies += outcome.file_copies;
         self.traces = self.traces.wrapping_add(outcome.hash);
         self.fault_counts.add(&outcome.fault_counts);
@@ -342,6 +344,11 @@ fn summarize(totals: &Totals, args: &Args, seconds: f64) -> ExitCode {
     }
     if args.swarm {
         println!("standby and recovery: {}", totals.coverage);
+        println!("seeds with excused differences: {}", totals.excuses.summary(seeds));
+        if totals.excuses.exceed_ceiling(seeds) {
+            println!("error: more differences were excused than tests/sim/src/ceilings.rs allows");
+            return ExitCode::FAILURE;
+        }
         let missing = totals.coverage.missing();
         if args.seeds >= MIN_SEEDS_FOR_SITUATIONS && totals.failed == 0 && !missing.is_empty() {
             println!("error: insufficient coverage: no seed met {missing:?}");

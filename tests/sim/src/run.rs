@@ -6,6 +6,7 @@ use std::sync::Once;
 
 use warren_model::LinkProfile;
 
+use crate::ceilings::Excuses;
 use crate::check::{Findings, Violation, check};
 use crate::coverage::Coverage;
 use crate::fault::{CutCounts, FaultCounts};
@@ -39,6 +40,8 @@ pub struct Outcome {
     pub late_deliveries: usize,
     /// Number of times that a site logged a message before an older one of the same origin, where that is allowed.
     pub overtakings: usize,
+    /// The differences between sites that were excused.
+    pub excuses: Excuses,
     /// Number of files that have reached another site, counted once for each site.
     pub file_copies: usize,
     /// Occurrences of each fault at each step.
@@ -89,6 +92,7 @@ pub fn run_plan(plan: Plan, injection: Option<FaultInjection>, verbose: bool) ->
         outdated_views: findings.outdated_views,
         late_deliveries: findings.late_deliveries,
         overtakings: findings.overtakings,
+        excuses: findings.excuses,
         file_copies: world.file_copies,
         cuts: world.cuts(),
         direct: world.history.direct.counts,

@@ -375,6 +375,13 @@ groups:
     annotations:
       summary: A recovery could not get everything that a peer holds.
       runbook_url: docs/troubleshooting.md#recoveryincomplete
+  - alert: WarrenHistoryWithheld
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="HistoryWithheld"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A rebuilt peer lacks earlier messages until an administrator releases them.
+      runbook_url: docs/troubleshooting.md#historywithheld
 
   # ---- Certificates ----
   - alert: WarrenCertificateNameMismatch

@@ -232,11 +232,15 @@ pub struct RecoverArgs {
     /// and standby always may. Can be repeated
     #[arg(long, value_name = "SITE")]
     pub trust: Vec<String>,
+    /// Name or room domain of a peer that has lost its store too, and may have all recovered messages of its rooms.
+    /// Can be repeated
+    #[arg(long, value_name = "SITE")]
+    pub release: Vec<String>,
     /// Room domain of a lost hub that a hub with another name replaces
     #[arg(long, value_name = "DOMAIN")]
     pub former_hub: Option<String>,
     /// Stop waiting for the remaining peers, and accept the result
-    #[arg(long, conflicts_with_all = ["trust", "former_hub"])]
+    #[arg(long, conflicts_with_all = ["trust", "release", "former_hub"])]
     pub end: bool,
     /// Return only when the recovery has ended, and fail if it is incomplete. Interrupting the command does not stop it
     #[arg(long, conflicts_with = "end")]

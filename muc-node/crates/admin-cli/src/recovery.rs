@@ -22,7 +22,11 @@ pub async fn run(args: &RecoverArgs, service: &dyn Service, console: &mut Consol
     let request = if args.end {
         Request::EndRecovery
     } else {
-        Request::Recover { trust: args.trust.clone(), former_hub: args.former_hub.clone() }
+        Request::Recover {
+            trust: args.trust.clone(),
+            release: args.release.clone(),
+            former_hub: args.former_hub.clone(),
+        }
     };
     if !args.wait {
         return change::apply(request, args.output, service, console).await;

@@ -47,6 +47,9 @@ pub enum Request {
     Recover {
         /// The names or domains of the peers to trust in addition to the site's hub and standby.
         trust: Vec<String>,
+        /// The names or domains of the peers that may have the messages which this site withholds after a loss.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        release: Vec<String>,
         /// The room domain of a lost hub that a hub with another name replaces.
         former_hub: Option<String>,
     },

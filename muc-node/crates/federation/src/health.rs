@@ -53,6 +53,8 @@ pub struct ArchiveStatus {
     pub missing: u64,
     /// Whether the peer lacked entries at the last audit, or has not yet learned of its loss.
     pub is_peer_incomplete: bool,
+    /// When the peer first asked for messages that this room withholds, because both have lost the peer's admission.
+    pub withheld_at: Option<UnixMs>,
     /// The number of messages that audits have fetched since the room was loaded.
     pub repaired: u64,
 }

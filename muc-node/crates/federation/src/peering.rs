@@ -43,7 +43,7 @@ use crate::{Loss, PeerClock, has_elapsed};
 pub use event::{Action, Event, PeeringContext};
 pub use gap_ledger::Gaps;
 pub use health::Surroundings;
-pub use numbering::{Numbering, Response};
+pub use numbering::{JoinStamp, Numbering, Response};
 pub use sequence::{DeferredResponse, SequenceCheck};
 pub use sync::JoinRequest;
 pub use unvouched::Roster;

@@ -253,8 +253,13 @@ impl<'a> Policy<'a> {
     }
 
     /// Whether the site of `peer` vouches for `user` more specifically than any other, apart from a hub's standby.
+    /// Among equals, that is the site whose rooms are at a subdomain of the user's domain.
     pub fn is_site_of(self, peer: &BareJid, user: &BareJid) -> bool {
-        let rank = |config: &PeerConfig| config.vouch.specificity(user.domain().as_str());
+        let domain = user.domain().as_str();
+        let rank = |config: &PeerConfig| {
+            let is_subdomain = config.domain.split_once('.').is_some_and(|(_, parent)| parent == domain);
+            Some((config.vouch.specificity(domain)?, is_subdomain))
+        };
         let Some(own) = self.config_of(peer) else { return false };
         let mut others = self.site.peers.values().filter(|it| it.domain != own.domain && !it.is_standby());
         rank(own).is_some() && others.all(|other| rank(other) < rank(own))

@@ -19,6 +19,8 @@ pub struct Recovery {
     pub started: UnixMs,
     /// The peers that may supply the entries of any site. The others supply only those of their own users.
     pub trusted: BTreeSet<Box<str>>,
+    /// The peers that may have all recovered messages, where a room has lost the time of their admission.
+    pub released: BTreeSet<Box<str>>,
     /// The lost hub whose rooms this site takes over.
     pub former_hub: Option<Box<str>>,
 }
@@ -31,6 +33,9 @@ pub struct RecoveryRequest {
     pub id: Box<str>,
     /// The room domains of the peers to trust in addition to the site's hub and standby.
     pub trust: BTreeSet<Box<str>>,
+    /// See [`Recovery::released`].
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub release: BTreeSet<Box<str>>,
     /// See [`Recovery::former_hub`].
     pub former_hub: Option<Box<str>>,
 }

@@ -104,6 +104,22 @@ impl Statement {
         candidates.into_iter().flatten().fold(self.clone(), |best, next| if next.outranks(&best) { next } else { best })
     }
 
+    /// Like [`Self::merge`], if `past` is the result of [`Self::continue_past`] for this statement.
+    pub fn merge_with_past(&self, other: &Self, past: &[Vec<u8>]) -> Self {
+        let replaced = self.continue_past(past).into_iter().skip(1).collect();
+        let mut merged = Self { replaced, ..self.clone() }.merge(other);
+        merged.replaced.truncate(MAX_REPLACED_KEYS);
+        merged
+    }
+
+    /// The ids of all keys, newest first. `past` is an earlier result, and supplies those for which a statement has no
+    /// space.
+    pub fn continue_past(&self, past: &[Vec<u8>]) -> Vec<Vec<u8>> {
+        let Some(oldest) = self.key_ids().last() else { return Vec::new() };
+        let older = past.iter().skip_while(|id| *id != oldest).skip(1).cloned();
+        self.key_ids().map(Vec::from).chain(older).take(self.history.len().max(self.key_ids().count())).collect()
+    }
+
     /// Whether a site keeps this statement instead of `other`. Only the hub can sign a merged one.
     pub fn supersedes(&self, other: &Self) -> bool {
         if self.key == other.key { self.outranks(other) } else { self.merge(other).key == self.key }
@@ -194,5 +210,18 @@ mod tests {
         check(&[(1, 10), (2, 20)], &[(1, 10), (8, 30), (9, 40)], &[(1, 10), (2, 20)]);
         // A site has returned to an earlier key.
         check(&[(1, 10), (2, 20), (1, 30)], &[(1, 10), (2, 20)], &[(1, 10), (2, 20), (1, 30)]);
+    }
+
+    #[test]
+    fn key_that_was_accepted_twice_stays_replaced_after_many_rotations() {
+        let earlier = statement(&[(1, 10), (2, 20)]);
+        let mut record = crate::trust::Record { statement: statement(&[(1, 10)]), ..Default::default() };
+        for key in 2..30 {
+            record.bind(&HEXLOWER.encode(&[key; 32]), UnixMs(100 + u64::from(key)));
+        }
+        assert_eq!(record.statement.merge(&earlier), earlier, "the statement alone has lost the common key");
+        record.adopt(&earlier);
+        assert_eq!(record.statement.key, [29; 32]);
+        assert!(record.statement.supersedes(&earlier));
     }
 }

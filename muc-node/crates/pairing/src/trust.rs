@@ -89,12 +89,17 @@ pub(crate) struct Record {
     /// The marks that the hub did not remember, the latest last.
     #[prost(fixed32, repeated, tag = "14")]
     pub lost_marks: Vec<u32>,
+    /// See [`Statement::continue_past`].
+    #[prost(bytes = "vec", repeated, tag = "15")]
+    pub key_ids: Vec<Vec<u8>>,
 }
 
 impl Record {
     pub fn bind(&mut self, pin: &str, now: UnixMs) -> bool {
+        let past = self.statement.continue_past(&self.key_ids);
         let is_new = self.statement.bind(pin, now);
         if is_new {
+            self.key_ids = self.statement.continue_past(&past);
             self.void_statements();
         }
         is_new
@@ -108,7 +113,7 @@ impl Record {
     }
 
     pub fn adopt(&mut self, statement: &Statement) {
-        let merged = self.statement.merge(statement);
+        let merged = self.statement.merge_with_past(statement, &self.key_ids);
         if merged.pin() != self.statement.pin() {
             self.void_statements();
         }

@@ -104,6 +104,7 @@ impl Room {
         let mut federation = FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now);
         federation.record_rows(&rows.history, head);
         let messages: Vec<_> = rows.history.into_iter().filter_map(DecodedRow::decode).collect();
+        federation.restore_watermarks(&rows.records, &messages);
         let mut room = Self {
             log: RoomLog::restore(head, last_at, rows.subject.and_then(DecodedRow::decode), &messages, order, &info),
             affiliations: Affiliations::restore(rows.affiliations),
@@ -484,7 +485,7 @@ impl Room {
         let digest = entry.digest;
         let logged = self.log.append(entry, as_of, &self.info, &mut self.outbox);
         self.delivery.on_append(&logged);
-        self.federation.record_rows(std::slice::from_ref(&logged.row), logged.row.seq);
+        self.federation.on_append(&logged, &self.info, &mut self.outbox);
         self.features.on_append(&logged, digest, &self.info, &mut self.outbox);
         logged
     }

@@ -17,9 +17,11 @@ use crate::admin::api::Context;
 pub(super) async fn start(
     context: &Arc<Context>,
     trust: Vec<String>,
+    release: Vec<String>,
     former_hub: Option<String>,
 ) -> Result<Outcome, Error> {
-    let request = context.on_loop(move |driver| request(driver.node(), &trust, former_hub.as_deref())).await??;
+    let request =
+        context.on_loop(move |driver| request(driver.node(), &trust, &release, former_hub.as_deref())).await??;
     let has_copies = context.on_loop(|driver| driver.node().lost_sources().next().is_some()).await?;
     let started = "The recovery has started. Chat continues meanwhile, and `status` shows the progress.";
     let message = match &request.former_hub {
@@ -43,7 +45,12 @@ async fn on_leader(context: &Arc<Context>, call: NodeCall<Impact>) -> Result<Imp
     on_owner(context, &service, call).await
 }
 
-fn request(node: &Node, trust: &[String], former_hub: Option<&str>) -> Result<RecoveryRequest, Error> {
+fn request(
+    node: &Node,
+    trust: &[String],
+    release: &[String],
+    former_hub: Option<&str>,
+) -> Result<RecoveryRequest, Error> {
     if node.site().peers.is_empty() && former_hub.is_none() {
         let message = "this site has no peer to recover from: apply its FederationPeers first";
         return Err(Error::new(ErrorKind::Invalid, message));
@@ -51,6 +58,7 @@ fn request(node: &Node, trust: &[String], former_hub: Option<&str>) -> Result<Re
     Ok(RecoveryRequest {
         id: Timestamp::now().strftime("%Y%m%d-%H%M%S%.3f").to_string().into(),
         trust: trust.iter().map(|name| peer_domain(node, name)).collect::<Result<_, _>>()?,
+        release: release.iter().map(|name| peer_domain(node, name)).collect::<Result<_, _>>()?,
         former_hub: former_hub.map(|name| hub_domain(node, name)).transpose()?,
     })
 }

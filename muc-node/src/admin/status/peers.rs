@@ -24,6 +24,8 @@ const LAG_ACK_TIMEOUTS: u32 = 3;
 const MAX_CLOCK_OFFSET_MS: u64 = 10_000;
 /// How long a final gap is reported.
 const GAP_REPORT_PERIOD: Duration = Duration::from_hours(24);
+/// How long the administrator is asked about withheld messages. They can still be released later.
+const WITHHELD_REPORT_PERIOD: Duration = Duration::from_hours(14 * 24);
 const MAX_NAMED_COPIES: usize = 3;
 const PAIRING_REMEDY: &str = "If a site has lost its store, run `peer restore-identity` there. Otherwise, unless the \
                               intended site is connected, run `peer invite --replace` at the hub and \
@@ -222,6 +224,9 @@ impl<'a> Tally<'a> {
         if archives.missing > 0 {
             self.add_problem(peering, Reason::RecoveryNeeded, false);
         }
+        if peering.archive.withheld_at.is_some_and(|at| clock::wall().since(at) < WITHHELD_REPORT_PERIOD) {
+            self.add_problem(peering, Reason::HistoryWithheld, false);
+        }
         if let Some((reason, is_severe)) = self.classify(&peering, lag, site) {
             self.add_problem(peering, reason, is_severe);
         }
@@ -311,6 +316,9 @@ impl<'a> Tally<'a> {
             let cause = match reason {
                 Reason::PeerLagging => "the peer is slow to acknowledge messages".to_owned(),
                 Reason::MessagesMissing => describe_gap(example.gap).to_owned(),
+                Reason::HistoryWithheld => {
+                    "neither site knows since when the peer may read the room, so it lacks earlier messages".to_owned()
+                }
                 Reason::RecoveryNeeded => {
                     format!(
                         "this site lacks {} of the peer's messages, and may not take them unasked",
@@ -370,6 +378,10 @@ fn remedy(reason: Reason) -> &'static str {
         Reason::RecoveryNeeded => {
             "Run `recover`. It fetches the messages, or names the site to trust. To do without them, then run \
              `recover --end`."
+        }
+        Reason::HistoryWithheld => {
+            "If that site may read all earlier messages of its rooms, run `recover --release SITE`. Otherwise the \
+             warning ends after 14 days."
         }
         Reason::PeerLagging => {
             "Check the peer's load and the bandwidth to it. If the link is slow, set profile: Auto on both sites."

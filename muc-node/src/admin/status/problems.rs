@@ -71,6 +71,7 @@ reasons! {
     RecoveryNeeded,
     RecoveryRunning,
     RecoveryIncomplete,
+    HistoryWithheld,
     PeerRevoked,
     InvitationExpired,
     PeerAuthenticationFailed,

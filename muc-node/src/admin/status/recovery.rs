@@ -14,6 +14,7 @@ use crate::link::Link;
 const WARNING_DELAY: Duration = Duration::from_mins(5);
 const SUBJECT: &str = "recovery";
 const NEEDED_REMEDY: &str = "Run `recover`, or give spec.recovery a new id. See docs/site-loss.md.";
+const REFUSED_REMEDY: &str = "This site has lost data, so run `recover` first. See docs/site-loss.md.";
 const RUNNING_REMEDY: &str = "Wait. If a site stays away, run `recover --end`, and `recover` when it is back.";
 const AWAY_REMEDY: &str = "Run `recover` when the site is back, or accept the loss with `recover --end`.";
 const UNABLE_REMEDY: &str = "Upgrade that site and run `recover`, or accept the loss with `recover --end`.";
@@ -84,6 +85,16 @@ pub(super) fn diagnose(node: &Node, link: Option<&Link>) -> Vec<Finding> {
         findings.extend(diagnose_record(record));
     }
     findings
+}
+
+/// A site that has lost its data refuses the rooms that it no longer knows, and those refuse its new ones.
+pub(super) fn explain_refusals(findings: &mut [Finding]) {
+    if findings.iter().any(|finding| finding.reason == Reason::RecoveryNeeded && finding.subject == SUBJECT) {
+        for finding in findings.iter_mut().filter(|it| matches!(it.reason, Reason::JoinRefused | Reason::PeerRejected))
+        {
+            finding.remedy = REFUSED_REMEDY;
+        }
+    }
 }
 
 fn diagnose_record(record: &RecoveryRecord) -> impl Iterator<Item = Finding> {

@@ -81,7 +81,7 @@ impl Streams {
                             self.failures.record_displacement(&domain, now);
                         }
                         self.connects += 1;
-                        self.failures.record_online(&domain);
+                        self.failures.record_established(&domain);
                     }
                     compact::Event::Closed(End::Fault(error)) => {
                         self.failures.record_fault(&domain, error.clone(), now);

@@ -14,7 +14,7 @@ const RETENTION: Duration = Duration::from_secs(150);
 /// it.
 const FAULT_RETENTION: Duration = Duration::from_mins(10);
 /// How long the failure of an incoming stream is reported. It is shorter than [`RETENTION`], because a later successful
-/// stream does not clear the failure.
+/// XML stream does not clear the failure.
 const INCOMING_RETENTION: Duration = Duration::from_secs(30);
 /// Two copies of one store look alike, but keep displacing each other's link. This many displacements, each within
 /// [`INCOMING_RETENTION`] of the last, count as a twin.
@@ -175,6 +175,13 @@ impl Failures {
     /// Records that an outgoing stream to `domain` is authenticated.
     pub(super) fn record_online(&mut self, domain: &str) {
         self.outgoing.remove(domain);
+    }
+
+    /// Records that a compact link to `domain` is authenticated. A second site with its code would renew its failure.
+    pub(super) fn record_established(&mut self, domain: &str) {
+        self.record_online(domain);
+        self.incoming.remove(domain);
+        self.reused_codes.remove(domain);
     }
 
     /// Why the last stream to `domain` could not be opened.

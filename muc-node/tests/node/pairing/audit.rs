@@ -4,7 +4,7 @@ use anyhow::Result;
 
 use super::access::{marked, recover};
 use super::site_loss::declare_identity;
-use crate::common::eventually;
+use crate::common::{eventually, get};
 use crate::site::{Fleet, HUB, Site};
 
 const SHIP: usize = 1;
@@ -68,6 +68,15 @@ async fn peer_check_notices_deleted_rows_and_the_messages_return() -> Result<()>
     ship.wait_for_finding("status", "RecoveryNeeded").await;
     hub.wait_for_finding("peer check ship.lit", "× archives: the peer lacks messages in 1 room").await;
 
+    let metric = async |name: &str| {
+        let metrics = get(ship.ports.admin.addr(), "/metrics").await.1;
+        let prefix = format!("warren_peer_{name}{{peer=\"rooms.hq.lit\"}} ");
+        metrics.lines().find_map(|line| line.strip_prefix(&prefix)?.parse::<u64>().ok())
+    };
+    for (name, value) in [("missing_messages", 5), ("repaired_messages_total", 95)] {
+        eventually(name, async || metric(name).await == Some(value)).await;
+    }
+
     ship.ok("recover --wait").await;
     assert_eq!(marked(ship, "ops").await, marked(hub, "ops").await);
     hub.wait_for("peer check ship.lit", "✓ archives").await;
@@ -77,9 +86,17 @@ async fn peer_check_notices_deleted_rows_and_the_messages_return() -> Result<()>
 }
 
 #[tokio::test]
-async fn ship_that_recovers_before_its_lost_hub_gets_its_own_messages() {
+async fn ship_that_recovers_before_its_lost_hub_gets_its_own_messages_and_the_others_once_they_are_released() {
     let mut fleet = fleet_in_use().await;
-    let [hub, ship, _] = &mut fleet.sites;
+    let [hub, ship, tug] = &mut fleet.sites;
+    // More than the join history, which any site gets.
+    let mut client = tug.enter(&tug.room("ops")).await.unwrap();
+    for number in 0..60 {
+        client.send_groupchat(&tug.room("ops"), &format!("#{number}")).await.unwrap();
+    }
+    expect_marked(hub, "59").await;
+    drop(hub.say("#last").await);
+    expect_marked(tug, "last").await;
     ship.stop().await;
     rebuild(hub).await;
     ship.start().await;
@@ -87,6 +104,13 @@ async fn ship_that_recovers_before_its_lost_hub_gets_its_own_messages() {
     recover(ship, "").await;
     recover(hub, "--trust tug.lit").await;
     expect_marked(ship, ship.name()).await;
+
+    let status = hub.wait_for_finding("status", "HistoryWithheld").await;
+    assert!(status.contains("recover --release") && status.matches("HistoryWithheld").count() == 1, "{status}");
+    assert!(!marked(ship, "ops").await.contains(&hub.name().to_owned()));
+    hub.ok("recover --wait --release ship.lit").await;
+    eventually("equal archives", async || marked(ship, "ops").await == marked(tug, "ops").await).await;
+    hub.wait_until("status", |status| !status.contains("HistoryWithheld")).await;
 }
 
 #[tokio::test]

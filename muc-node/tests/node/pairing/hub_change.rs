@@ -23,6 +23,8 @@ async fn copies_conversations_and_users_rooms_move_to_a_hub_with_another_name() 
     a.expect_once("ops", &["from the old hub"]).await;
     let _first = write(a, "alice@b.lit", "Before").await?;
     conversation_with(b, "Before").await;
+    let _with_hub = write(a, "alice@hq.lit", "Ashore").await?;
+    conversation_with(hub, "Ashore").await;
     hub.kill().await;
     drop(b.say("meanwhile").await);
     let _second = write(b, "alice@a.lit", "Meanwhile").await?;
@@ -44,6 +46,8 @@ async fn copies_conversations_and_users_rooms_move_to_a_hub_with_another_name() 
     conversation_with(a, "Meanwhile").await;
     let _third = write(a, "alice@b.lit", "After").await?;
     assert_eq!(conversation_with(b, "After").await.matches("Before").count(), 1);
+    assert!(conversation_with(a, "This conversation has ended").await.contains("Ashore"));
+    a.wait_until("status", |status| !status.contains("PeerUnreachable")).await;
     Ok(())
 }
 

@@ -102,6 +102,17 @@ async fn hub_and_ship_are_rebuilt_from_identities_that_predate_their_pairing() {
 }
 
 #[tokio::test]
+async fn hub_stops_reporting_a_refused_ship_when_that_has_restored_its_identity() {
+    let mut fleet = Fleet::paired(DOMAINS).await;
+    let [hub, ship] = &mut fleet.sites;
+    follow(ship, SAVE).await;
+    ship.lose_store().await;
+    hub.wait_for_finding("status", "PeerAuthenticationFailed").await;
+    follow(ship, RESTORE).await;
+    hub.wait_until("status", |status| !status.contains("PeerAuthenticationFailed")).await;
+}
+
+#[tokio::test]
 async fn backup_from_before_a_rotation_works_with_the_saved_identity() {
     let mut fleet = Fleet::paired(DOMAINS).await;
     let [hub, ship] = &mut fleet.sites;
@@ -135,6 +146,8 @@ async fn hub_is_rebuilt_after_a_rotation_and_a_ship_reconnects_its_members_only_
     hub.lose_store().await;
     ship.start().await;
     ship.wait_for_finding("status", "CopyDetached").await;
+    let status = hub.wait_for_finding("status", "JoinRefused").await;
+    assert!(status.contains("RecoveryNeeded") && !status.contains("correct the FederationPeer"), "{status}");
     drop(ship.say("detached").await);
     follow(hub, RECOVER).await;
     ship.wait_for_finding("peers", "Joined").await;

@@ -59,7 +59,7 @@ fn check_messages(history: &History, findings: &mut Findings) {
             if may_overtake(history, false, user.site, other) {
                 copies.sort_by_key(|id| stored.iter().position(|stored| stored == id));
             }
-            // As for other messages, the replication guarantees do not apply to a route that has lost commits.
+            // `convergence` checks a route that has lost commits.
             let has_lost_commits = history.tree.route(user.site, other).iter().any(|hop| history.sites[*hop].tail_lost);
             if copies != stored && !has_lost_commits {
                 findings.add("direct message not replicated once", format!("{}, in {}", details(), site_name(other)));

@@ -8,9 +8,11 @@ use super::{Findings, site_name};
 use crate::history::{Entry, EntryKind, History};
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
-    // A site whose database failover lost its newest log entries may have lost messages that it had already
-    // acknowledged to the other site. Warren raises an alert in that case, and the replication guarantees do not apply.
+    // Messages that return after a loss have no order, and only if an administrator follows the status.
     if history.sites.iter().any(|site| site.tail_lost) {
+        if history.has_administrators && history.errors.is_empty() {
+            super::convergence::check(history, findings);
+        }
         return;
     }
     for site in history.tree.sites() {

@@ -1,4 +1,4 @@
-//! Checks that a fleet outlives any one of its sites. Unlike in [`super::shared`], no notice excuses a gap.
+//! Checks that a fleet outlives any one of its sites.
 
 use std::collections::BTreeSet;
 

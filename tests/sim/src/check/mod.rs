@@ -4,6 +4,7 @@
 //! or may not be in the room log. The checker tolerates only the losses that `docs/known-limitations.md` describes, and
 //! counts them.
 
+mod convergence;
 mod direct;
 mod federation;
 mod fleet;
@@ -22,6 +23,7 @@ mod visits;
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::ceilings::Excuses;
 use crate::coverage::Coverage;
 use crate::history::{Entry, EntryKind, History, Token};
 use crate::names::Domain;
@@ -55,6 +57,8 @@ pub struct Findings {
     pub late_deliveries: usize,
     /// Number of times that a site logged a message before an older one of the same origin, where that is allowed.
     pub overtakings: usize,
+    /// The differences between sites that were excused.
+    pub excuses: Excuses,
     /// The situations of failover and recovery that were checked.
     pub coverage: Coverage,
 }

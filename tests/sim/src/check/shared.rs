@@ -1,13 +1,14 @@
 //! Checks the three rules between sites in the rooms of a swarm run:
 //!
 //! 1. Nothing is deleted without a decision.
-//! 2. Every gap is filled or reported.
+//! 2. Every gap is filled.
 //! 3. Nobody is shown a message that the source accepted after ending their access.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 use super::Findings;
+use crate::ceilings::Excuse;
 use crate::history::History;
 use crate::history::shared::{Access, AccessChange, SharedLog, SharedRoom, SharedToken};
 use crate::names::{Micros, SEC};
@@ -175,8 +176,7 @@ impl Checker<'_> {
     fn due_messages(self) -> impl Iterator<Item = (SharedToken, Micros)> {
         let room = self.room;
         room.authors.iter().enumerate().filter_map(move |(token, author)| {
-            room.logs.get(&room.origin(token))?.stored_at(token)?;
-            // A new copy on the author's site gets the message back from another site.
+            // A message is due as long as any site has it, even if its author's site has lost it.
             let written_at = room.logs.values().filter_map(|log| log.stored_at(token)).min()?;
             let is_accepted = room.logs.get(&room.plan.source)?.stored_at(token).is_some();
             let last_change = room.access_at(*author, Micros::MAX);
@@ -190,13 +190,13 @@ impl Checker<'_> {
     fn check_gaps(self, findings: &mut Findings) {
         // A new room at the source's address does not inherit the copies.
         if self.room.is_source_lost {
-            return;
+            return findings.excuses.record(Excuse::SourceLost);
         }
         let name = self.room.plan.name();
         let due: Vec<_> = self.due_messages().collect();
         for (site, log) in &self.room.logs {
-            // No retention applies, so every gap can be filled unless a store was lost.
-            if (log.reports_gap && self.has_lost_store) || !self.is_shared_with(*site, Micros::MAX) {
+            // No retention applies, so every gap can be filled.
+            if !self.is_shared_with(*site, Micros::MAX) {
                 continue;
             }
             let Some(since) = self.connected_since(*site, log) else {
@@ -212,7 +212,7 @@ impl Checker<'_> {
                     self.room.origin(*token),
                     at / SEC
                 );
-                findings.add("gap neither filled nor reported", details);
+                findings.add("gap not filled", details);
             }
         }
     }

@@ -2,6 +2,7 @@
 
 use super::users::MAX_PEER_CLOCK_SKEW_MS;
 use super::{Findings, site_name};
+use crate::ceilings::Excuse;
 use crate::history::{Entry, EntryKind, History, MessageKind};
 use crate::stanza::parse_token;
 use crate::world::START_UNIX_MS;
@@ -25,14 +26,22 @@ fn check_convergence(history: &History, sites: [usize; 2], findings: &mut Findin
     let [upstream, downstream] = &subjects;
     // Of two subject changes, the one with the later timestamp wins. The sites therefore converge only if their clocks
     // agree and neither has lost log entries in a database failover.
-    let may_diverge = history.sites.iter().any(|site| site.tail_lost || site.clock_skew != (0, 0));
+    let has_loss = history.sites.iter().any(|site| site.tail_lost);
+    let has_skew = history.sites.iter().any(|site| site.clock_skew != (0, 0));
     // A site rejects stanzas that the other site relays on behalf of the first site's own users. If such a user set the
     // subject on the other site, the two subjects may therefore differ.
     let known = subjects.iter().flatten().filter_map(|text| history.sent.get(parse_token(text)?));
     let shared = known.into_iter().all(|message| {
         sites.iter().all(|site| history.tree.relays(history.sessions[message.session].domain, message.site, *site))
     });
-    if upstream != downstream && !may_diverge && shared {
+    if upstream == downstream || !shared {
+        return;
+    }
+    if has_skew {
+        findings.excuses.record(Excuse::SubjectWithWrongClock);
+    } else if has_loss {
+        findings.excuses.record(Excuse::SubjectAfterLoss);
+    } else {
         findings.add(
             "subjects diverged",
             format!("{upstream:?} in {}, {downstream:?} in {}", site_name(sites[0]), site_name(sites[1])),

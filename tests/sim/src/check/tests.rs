@@ -178,6 +178,15 @@ fn detects_reused_ids() {
 }
 
 #[test]
+fn loss_excuses_no_message_that_another_site_still_has() {
+    assert_violates("message not regained", |h| {
+        h.has_administrators = true;
+        h.sites[1].tail_lost = true;
+        h.sites[1].lost_tail = h.sites[1].log.pop().into_iter().collect();
+    });
+}
+
+#[test]
 fn detects_divergence_between_sites() {
     assert_violates("message not replicated", |h| drop(h.sites[1].log.pop()));
     assert_violates("message replicated twice", |h| {

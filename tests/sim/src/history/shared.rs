@@ -69,8 +69,6 @@ pub struct SharedLog {
     pub messages: Vec<(SharedToken, Micros)>,
     /// The messages that have overtaken others. They can even precede the first sync.
     pub early: BTreeSet<SharedToken>,
-    /// The log has a notice that messages are missing.
-    pub reports_gap: bool,
 }
 
 impl SharedLog {

@@ -20,8 +20,10 @@ pub(crate) enum Disaster {
     /// Holds the backup, if there is one.
     StoreLoss(StoreLoss, Option<Box<Model>>),
     Recovery(StoreLoss),
-    /// An administrator reads the status of this hub, whose standby was lost.
-    HubStatus(usize),
+    /// The administrators read the status of their sites.
+    Status,
+    /// The administrators run `peer check`, which stands in for the daily audit.
+    PeerCheck,
     /// The transport of a ship tells all its nodes that the hub is lost. On the compact link, the product's relay does.
     HubLost {
         ship: usize,
@@ -44,6 +46,13 @@ impl World {
                 None => schedule(loss.at, Disaster::StoreLoss(*loss, None)),
             }
         }
+        if let Some(first) = swarm.store_losses.iter().map(|loss| loss.at).min() {
+            self.history.has_administrators = true;
+            schedule(first, Disaster::Status);
+            for after in [120, 240] {
+                schedule(self.plan.final_phase_start() + after * SEC, Disaster::PeerCheck);
+            }
+        }
         if let Some(clock) = &swarm.wrong_clock {
             schedule(clock.period.start, Disaster::ClockJump(clock.site, clock.offset_ms));
             schedule(clock.period.end, Disaster::ClockJump(clock.site, -clock.offset_ms));
@@ -63,14 +72,12 @@ impl World {
                 let store = backup.map_or_else(|| self.configured_store(loss.site), |backup| *backup);
                 self.replace_store(loss.site, store, loss.backup_at.unwrap_or_default());
                 self.observe_fleet_after_loss();
-                if let Some(hub) = self.plan.fleet().filter(|it| it.standby == Some(loss.site)).map(|it| it.hub) {
-                    self.watch_hub(hub);
-                }
                 if let Some(recovery) = loss.recovery {
                     self.queue.push(recovery.at, Event::Disaster(Disaster::Recovery(loss)));
                 }
             }
-            Disaster::HubStatus(hub) => self.watch_hub(hub),
+            Disaster::Status => self.follow_status(),
+            Disaster::PeerCheck => self.check_peers(),
             Disaster::Recovery(loss) => self.request_recovery(loss),
             Disaster::HubLost { ship, hub } => {
                 for at in Location::all_of(ship) {

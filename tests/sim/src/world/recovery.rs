@@ -1,10 +1,12 @@
-//! The administrator of a site that has lost its store, who starts its recovery.
+//! The administrators, who start a recovery after a loss, or when the status of their site asks for one.
+
+use std::collections::BTreeSet;
 
 use warren_control::Change;
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{Body, Generation, LogRow, Query, QueryResult, RecoveryRequest};
-use warren_node::Input;
-use warren_node::admin::Command;
+use warren_node::admin::{Command, RoomCommand};
+use warren_node::{Input, Node};
 use warren_room::payload::Payload;
 
 use super::World;
@@ -16,6 +18,8 @@ use crate::names::{Domain, MS, Micros, SEC};
 use crate::swarm::{RecoveryPlan, StoreLoss};
 
 const RETRY_INTERVAL: Micros = 2 * SEC;
+/// An administrator gives up after this many.
+const MAX_RECOVERIES: usize = 6;
 
 impl World {
     /// The value of `spec.recovery` in the manifests from which a site is rebuilt.
@@ -28,7 +32,7 @@ impl World {
     fn recovery_request(&self, site: usize, recovery: RecoveryPlan) -> RecoveryRequest {
         let trusted = if recovery.trusts_all { self.plan.tree.peers(site) } else { Vec::new() };
         let trust = trusted.into_iter().map(|peer| Domain::rooms(peer).name().into()).collect();
-        RecoveryRequest { id: "loss".into(), trust, former_hub: None }
+        RecoveryRequest { id: "loss".into(), trust, ..RecoveryRequest::default() }
     }
 
     /// Repeats the request until the store has it. If the recovery then leaves something out, starts another one that
@@ -63,27 +67,46 @@ impl World {
         }
     }
 
-    /// Starts a recovery on a hub that has kept its store, or a further one on any other site, once the status asks for it.
-    pub(super) fn watch_hub(&mut self, hub: usize) {
-        self.schedule_in(RETRY_INTERVAL, Event::Disaster(Disaster::HubStatus(hub)));
-        self.recover_if_needed(hub, "loss");
-        for site in self.plan.tree.sites().filter(|site| *site != hub) {
+    /// Starts a recovery on each site whose status asks for one, unless its administrator has planned or started one.
+    pub(super) fn follow_status(&mut self) {
+        self.schedule_in(RETRY_INTERVAL, Event::Disaster(Disaster::Status));
+        for site in self.plan.tree.sites() {
             let records = self.stored_recoveries(site);
-            if !records.is_empty() && records.iter().all(|record| record.ended.is_some()) {
-                self.recover_if_needed(site, &format!("loss-{}", records.len()));
+            let has_plan = self.plan.store_losses().iter().any(|loss| loss.site == site && loss.recovery.is_some());
+            let is_waiting = if records.is_empty() { has_plan } else { records.iter().any(|it| it.ended.is_none()) };
+            // An administrator without a plan reads the status only after the faults.
+            let is_absent = self.faults_enabled && self.plan.fleet().is_none();
+            let is_replica = site == 1 && self.plan.replica.is_some();
+            if !is_waiting && !is_absent && !is_replica && records.len() < MAX_RECOVERIES {
+                self.recover_if_needed(site, &format!("status-{}", records.len()));
             }
         }
     }
 
     fn recover_if_needed(&mut self, site: usize, id: &str) {
-        let mut processes = self.sites[site].nodes.iter().filter_map(|slot| slot.process.as_ref());
-        if processes.any(|process| process.node.has_detected_loss() || process.node.lacks_messages())
+        let nodes = || self.sites[site].nodes.iter().filter_map(|slot| Some(&slot.process.as_ref()?.node));
+        let withheld = nodes().flat_map(Node::peerings).filter(|peering| peering.archive.withheld_at.is_some());
+        let release: BTreeSet<Box<str>> = withheld.map(|peering| peering.peer.domain().as_str().into()).collect();
+        if (nodes().any(|node| node.has_detected_loss() || node.lacks_messages()) || !release.is_empty())
             && let Some(leader) = self.leader(site)
         {
             self.trace.line(self.now, || format!("site {site}: the status asks for a RECOVERY"));
             let request =
                 self.recovery_request(site, RecoveryPlan { at: self.now, is_declared: false, trusts_all: true });
-            self.command_recovery(leader, RecoveryRequest { id: id.into(), ..request });
+            self.command_recovery(leader, RecoveryRequest { id: id.into(), release, ..request });
+        }
+    }
+
+    pub(super) fn check_peers(&mut self) {
+        let mut commands = Vec::new();
+        for process in self.sites.iter().flat_map(|site| &site.nodes).filter_map(|slot| slot.process.as_ref()) {
+            for peering in process.node.peerings().filter(|peering| peering.archive.is_audited) {
+                let audit = RoomCommand::Audit(peering.peer.domain().to_string());
+                commands.push((process.pid, Box::new(Command::Room(peering.room.clone(), audit))));
+            }
+        }
+        for (pid, command) in commands {
+            self.schedule_in(MS, Event::Input(pid, Box::new(Input::Admin { call: self.events, command })));
         }
     }
 

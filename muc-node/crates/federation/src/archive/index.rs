@@ -132,7 +132,7 @@ impl Index {
         self.items.range(range.0..range.1.max(range.0))
     }
 
-    pub fn iter(&self) -> impl Iterator<Item = (&Point, &Item)> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&Point, &Item)> + ExactSizeIterator {
         self.items.iter()
     }
 

@@ -39,7 +39,7 @@ pub(super) const MAX_PARTS: usize = 8;
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Signal {
     Request(u64, Request),
-    /// Has the number of the request, and the time on the source's clock.
+    /// Has the number of the request, and the time on the source's clock, which release 0.3.0 needs.
     Response(u64, UnixMs, Response),
     /// The sender has recovered entries in this range.
     Changed(Version, Range),
@@ -65,6 +65,9 @@ pub enum Request {
         /// Covers only the messages that the source has logged since it supports the audit.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         audit: bool,
+        /// The sender's retention keeps only this many messages, so the source leaves out its older ones.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        keep: Option<u32>,
     },
     Fetch(Vec<Key>),
     /// Asks a hub or its standby since when each site may read the room.

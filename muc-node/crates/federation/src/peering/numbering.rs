@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use warren_model::{Direction, Flavour, Now, PeeringState, UnixMs};
 use warren_xmpp::{El, ns};
 
@@ -12,6 +13,17 @@ use super::Peering;
 
 /// The first number is below this, so that it is short on a slow link. A prime suits a clock with coarse steps.
 const FIRST_NUMBERS: u64 = 997;
+
+/// The number of a join, and the sender's time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct JoinStamp(pub u64, pub UnixMs);
+
+impl JoinStamp {
+    /// Neither value suffices alone, because the numbers restart at a reload and the sender's clock can be set back.
+    pub fn is_after(self, other: Self) -> bool {
+        self.0 > other.0 || self.1 > other.1
+    }
+}
 
 #[derive(Clone, Debug, Default)]
 pub struct Numbering {
@@ -23,8 +35,8 @@ pub struct Numbering {
     is_behind_outdated: bool,
     /// The upstream room has handled the latest join, and has since asked for another.
     is_latest_void: bool,
-    /// Upstream side: the number and the peer's time of the most recently sent join among those accepted.
-    newest_join: Option<(u64, UnixMs)>,
+    /// Upstream side: the most recently sent join among those accepted.
+    newest_join: Option<JoinStamp>,
 }
 
 impl Numbering {
@@ -46,15 +58,15 @@ impl Numbering {
         *self = Numbering { latest: number, is_mutual: number.is_some(), newest_join, ..Numbering::default() };
     }
 
-    /// Upstream side: records a join, and returns false if it is a duplicate or was overtaken. Neither value suffices
-    /// alone, because the numbers restart at a reload and the peer's clock can be set back.
-    pub fn advance_newest_join(&mut self, number: Option<u64>, time: Option<UnixMs>) -> bool {
-        let (Some(number), Some(time)) = (number, time) else { return true };
-        let is_newest = self.newest_join.is_none_or(|(known, sent_at)| number > known || time > sent_at);
-        if is_newest {
-            self.newest_join = Some((number, time));
+    /// Upstream side: records a join, which may be a duplicate or have been overtaken.
+    pub fn advance_newest_join(&mut self, join: JoinStamp) {
+        if self.newest_join.is_none_or(|newest| join.is_after(newest)) {
+            self.newest_join = Some(join);
         }
-        is_newest
+    }
+
+    pub fn newest_join(&self) -> Option<JoinStamp> {
+        self.newest_join
     }
 
     pub(super) fn is_numbered(&self) -> bool {

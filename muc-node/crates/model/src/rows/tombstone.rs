@@ -30,6 +30,13 @@ impl Tombstone {
     pub const LIFETIME: Duration = Duration::from_hours(24);
     /// Maximum number of tombstones per shard for rooms that their owners destroyed. The oldest are dropped first.
     pub const MAX_FROM_OWNERS_PER_SHARD: usize = 64;
+    /// The same for withdrawn copies. Those do not expire, because their source may be restored from any backup.
+    pub const MAX_COPIES_PER_SHARD: usize = 1024;
+
+    /// Whether the room was a withdrawn copy, whose name has the form `NAME%DOMAIN`.
+    pub fn is_copy(&self) -> bool {
+        self.owner_hash.is_some() && self.jid.as_str().contains('%')
+    }
 
     /// Whether the address is still reserved.
     pub fn is_active(&self, now: UnixMs) -> bool {

@@ -79,6 +79,7 @@ impl Records {
             id: request.id.clone(),
             started: *started,
             trusted: trusted.map(|peer| peer.domain.clone()).collect(),
+            released: request.release.clone(),
             former_hub: request.former_hub.clone(),
         })
     }

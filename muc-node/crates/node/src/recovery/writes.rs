@@ -89,8 +89,11 @@ fn commit(node: &mut Node, record: &RecoveryRecord, now: Now) -> bool {
     let note = Note::Changed.to_stanza(node.domain());
     node.cluster.broadcast(&Frame::Service(Box::new(note)), &mut node.requests);
     if previous.is_none() && *record.request.id != *super::LOSS_RECORD_ID {
-        let RecoveryRequest { id, trust, former_hub } = &record.request;
-        tracing::info!(target: "audit", recovery = %id, trust = trust.iter().map(|peer| &**peer).collect::<Vec<_>>().join(","), former_hub = former_hub.as_deref(), "recovery started");
+        let RecoveryRequest { id, trust, release, former_hub } = &record.request;
+        let [trust, release] =
+            [trust, release].map(|peers| peers.iter().map(|peer| &**peer).collect::<Vec<_>>().join(","));
+        let release = Some(release).filter(|release| !release.is_empty());
+        tracing::info!(target: "audit", recovery = %id, trust, release, former_hub = former_hub.as_deref(), "recovery started");
     }
     if record.ended.is_some() && previous.is_none_or(|stage| stage == 0) {
         audit_end(record);

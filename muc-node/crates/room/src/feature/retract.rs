@@ -2,8 +2,8 @@
 //! replace it with a tombstone.
 
 mod corrections;
-mod moderated;
 mod scan;
+mod targets;
 mod versions;
 
 use std::collections::BTreeMap;
@@ -15,7 +15,7 @@ use warren_model::{ArchiveRef, Query, QueryResult, RecordRow, RemoteModeration, 
 use warren_xmpp::{Condition, Content, El, ErrorType, Stanza, ns};
 
 use self::corrections::Corrections;
-use self::moderated::ModeratedIds;
+use self::targets::RemovalTargets;
 use self::versions::{RemovedIds, Versions};
 use super::moderate::{self, Request};
 use crate::federation::FederationState;
@@ -26,6 +26,8 @@ use crate::render::contains;
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, HISTORY_WINDOW, Occupants, Outbox, RoomInfo, RoomLog, RoomView, content_len};
 use crate::store_tools::imported_occupant_id;
+
+pub(crate) use self::targets::Arrival;
 
 /// The limit on a room's concurrent store lookups of messages to retract.
 const MAX_CONCURRENT_SEARCHES: usize = 100;
@@ -70,19 +72,19 @@ pub(crate) struct Retractions {
     /// The corrections that were logged while `running` was not empty. A read that started earlier misses them.
     unread_corrections: Vec<Arc<DecodedRow>>,
     removed_ids: RemovedIds,
-    moderated_ids: ModeratedIds,
+    targets: RemovalTargets,
 }
 
 impl Retractions {
     pub(super) fn restore(records: &[RecordRow], messages: &[Arc<DecodedRow>], info: &RoomInfo) -> Self {
         let removed_ids = RemovedIds::restore(records, messages, info);
-        let moderated_ids = ModeratedIds::restore(records, messages);
-        Self { scans: scan::Scans::restore(records), removed_ids, moderated_ids, ..Self::default() }
+        let targets = RemovalTargets::restore(records, messages, info.jid());
+        Self { scans: scan::Scans::restore(records), removed_ids, targets, ..Self::default() }
     }
 
     pub(super) fn on_append(&mut self, logged: &Arc<DecodedRow>, info: &RoomInfo, outbox: &mut Outbox) {
         self.removed_ids.on_append(logged, info, outbox);
-        self.moderated_ids.on_append(logged, outbox);
+        self.targets.on_append(logged, info.jid(), outbox);
         if !self.running.is_empty()
             && self.unread_corrections.len() < MAX_CORRECTIONS_DURING_LOOKUPS
             && matches!(&logged.payload, Payload::Message(it) if contains(&it.content, ns::CORRECT.as_bytes()))
@@ -180,9 +182,13 @@ pub(crate) fn corrects_removed_message(room: &Room, author: &Jid, content: &Cont
         && room.features.retractions.removed_ids.is_corrected_by(&author.to_bare(), content, &room.info)
 }
 
-/// Whether a moderation notice from another site names the stanza id `id`.
-pub(crate) fn is_moderated_by_peer(room: &Room, id: &str) -> bool {
-    room.features.retractions.moderated_ids.contains(id)
+/// Whether the moderation or the retraction of a message has arrived before that message.
+pub(crate) fn is_already_removed(room: &Room, message: &Arrival<'_>) -> bool {
+    room.features.retractions.targets.contains(message)
+}
+
+pub(crate) fn origin_id(content: &Content) -> Option<Box<str>> {
+    Some(content.find("origin-id", ns::SID)?.attr("id")?.into())
 }
 
 /// Makes the room refuse corrections of a message that another site has removed.
@@ -193,7 +199,7 @@ pub(crate) fn remember_removal(room: &mut Room, logged: &DecodedRow) {
     }
 }
 
-/// Makes the room refuse corrections of a message that it has not logged, because its moderation arrived first.
+/// Makes the room refuse corrections of a message that it has not logged, because its removal arrived first.
 pub(crate) fn remember_refusal(room: &mut Room, author: &Jid, stanza: &Stanza) {
     room.features.retractions.removed_ids.add_refused(&author.to_bare(), stanza, &room.info, &mut room.outbox);
 }

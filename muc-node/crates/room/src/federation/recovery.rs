@@ -141,8 +141,9 @@ impl Recoveries {
                 peer.domain().as_str()
             }
             PeerEvent::Reachable(site) | PeerEvent::Interrupted(site) => site,
-            PeerEvent::Disconnected(peer) => return self.announcer.retry(peer),
-            PeerEvent::Removed(peer) => {
+            PeerEvent::Disconnected(peer) | PeerEvent::Removed(peer) => {
+                // A room without an audited peer needs no timer.
+                self.audits.review();
                 self.pulls.get_mut(peer).into_iter().for_each(Pull::review);
                 return self.announcer.retry(peer);
             }

@@ -7,12 +7,14 @@
 //!
 //! - `position`: where a sync starts
 //! - `standby`: where the sync starts, and what it omits, after a move between the hub and its standby
+//! - `guesses`: what a relay may have lost, where no audit finds that
 //! - `lineage`: what the room remembers about its own log, and since when each site may read it
 //! - `continuity`: whether the room lacks messages after a failover or a loss of data
 //! - `gap_notices`: tells the occupants and the other sites about missing messages
 
 mod continuity;
 mod gap_notices;
+mod guesses;
 mod lineage;
 mod position;
 mod standby;

@@ -10,7 +10,7 @@
 //! - `inbound`: the order of a peer's stanzas, and whether an author may send
 //! - `ingest`: admits a message once, and logs it
 //! - `held_messages`, `unheard`: messages that this room refuses, and the notification of their authors
-//! - `seen`: which messages a room has, whatever their route
+//! - `seen`, `watermarks`: which messages a room has, whatever their route
 //! - `outbound`: sends new log entries
 //! - `resync`: resends the entries that a peer has missed, from the position that [`repair`](super::repair) has chosen
 //! - `early`: messages that overtake a backlog
@@ -31,6 +31,7 @@ mod resync;
 mod seen;
 mod unheard;
 mod unlogged;
+mod watermarks;
 
 pub(super) use attachments::{FileSource, content_for_peer};
 pub(super) use early::{EarlyCopies, Overtaking, accepts_early_copies};
@@ -41,5 +42,6 @@ pub(super) use replica::{ReplicaQueue, replica_deadline};
 pub(super) use seen::{Claims, RecentIds, add_seen_ids, newest_element};
 pub(super) use unheard::RecentReports;
 pub(super) use unlogged::Receipts;
+pub(super) use watermarks::Watermarks;
 
 part!(sequence: struct Sequence, struct SequenceSender);

@@ -101,7 +101,7 @@ impl SharingState {
         Self { saved: SavedSnapshot::restore(rows).next().map(|(_, saved)| Box::new(saved)), ..Self::default() }
     }
 
-    /// The source of the saved snapshot. For a declared room, that is the hub which this site has replaced.
+    /// The source of the saved snapshot. For an original room, that is the hub which this site has replaced.
     pub(super) fn former_source(&self) -> Option<&BareJid> {
         self.saved.as_ref().map(|saved| &saved.source)
     }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::RangeMut;
 use std::ops::RangeBounds;
+use std::sync::Arc;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
@@ -19,7 +20,9 @@ use super::presence::{Listings, Summary, TotalsTimer};
 use super::recovery::RecoveredIds;
 use super::removal::RemoteBans;
 use super::repair::{Continuity, Covered, Lineage};
-use super::sequence::{EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue};
+use super::sequence::{
+    EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue, Watermarks,
+};
 use super::sharing::{Disclosure, SharingState};
 use super::status::Outages;
 use crate::payload::Payload;
@@ -45,6 +48,7 @@ pub(crate) struct FederationState {
     pub(super) standby: StandbyState,
     // `sequence`
     pub(super) seen: RecentIds,
+    pub(super) watermarks: Watermarks,
     pub(super) replica: ReplicaQueue,
     pub(super) early: Overtaking,
     pub(super) held: HeldMessages,
@@ -102,6 +106,17 @@ impl FederationState {
         }
 
         state
+    }
+
+    /// Completes [`Self::restore`] with the newest messages.
+    pub(crate) fn restore_watermarks(&mut self, records: &[RecordRow], messages: &[Arc<DecodedRow>]) {
+        self.watermarks = Watermarks::from_records(records, messages);
+    }
+
+    /// Called for each new log entry.
+    pub(crate) fn on_append(&mut self, logged: &DecodedRow, info: &RoomInfo, outbox: &mut Outbox) {
+        self.record_rows(std::slice::from_ref(&logged.row), logged.row.seq);
+        self.watermarks.on_append(logged, info.jid(), outbox);
     }
 
     /// Notes which log entries are owed to the connected peers, so that a later gap has the exact size. `rows` starts

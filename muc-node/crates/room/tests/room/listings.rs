@@ -330,3 +330,26 @@ fn site_with_an_older_node_stores_no_listing() {
         leave_room(sites);
     }
 }
+
+#[test]
+fn repeated_join_does_not_restore_an_ended_listing_even_after_a_restart() {
+    let sites = &mut chain();
+    // The hub joins the shore on behalf of its only user.
+    let hub_user = format!("<presence from='secret@s1.lit/web' to='{}/Yann'", address(HUB));
+    for at in [SHIP, HUB] {
+        sites.act(at, |room| room.leave(&user(at), &format!("user{at}")));
+    }
+    sites.wait(5);
+    let join = format!("{hub_user}><x xmlns='{}'><stay-listed xmlns='{NS}'/></x></presence>", ns::MUC);
+    sites.act(HUB, |room| room.stanza(&join));
+    let peer_join = sites.received[SHORE].iter().rfind(|xml| xml.contains("<peering")).unwrap().clone();
+    assert!(peer_join.contains("Yann") && peer_join.contains("listed"), "{peer_join}");
+    sites.act(HUB, |room| room.join(&user(HUB), "user1"));
+    sites.act(HUB, |room| room.stanza(&format!("{hub_user} type='unavailable'><unlist xmlns='{NS}'/></presence>")));
+    sites.wait(5);
+
+    sites.rooms[SHORE].restart();
+    sites.act(SHORE, |room| room.stanza(&peer_join));
+    sites.wait(100);
+    assert_eq!(names(&list(sites, SHORE, "Yann")), "");
+}

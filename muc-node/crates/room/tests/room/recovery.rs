@@ -254,10 +254,24 @@ fn untrusted_ship_cannot_fill_a_room_beyond_its_retention() {
     fleet.chat(&[SHIP], 140);
     fleet.rebuild(HUB);
     let mut config = fleet.sites.rooms[HUB].room.config().clone();
-    config.retention.max_messages = Some(100);
+    config.retention.max_bytes = Some(5000);
     fleet.sites.act(HUB, |room| room.declare(config));
     fleet.open_recovery(HUB, &[]);
     assert_eq!(fleet.pull(HUB, SHIP).failure.unwrap(), "it has more messages than the room's retention keeps");
+}
+
+#[test]
+fn recovery_fetches_the_subject_and_no_more_messages_than_retention_keeps() {
+    let mut fleet = Fleet::new();
+    fleet.send(HUB, "subject", "<subject>Duty roster</subject>");
+    fleet.chat(&[HUB], 300);
+    fleet.rebuild(HUB);
+    let mut config = fleet.sites.rooms[HUB].room.config().clone();
+    config.retention.max_messages = Some(150);
+    fleet.sites.act(HUB, |room| room.declare(config));
+    fleet.recover(HUB, SHIP);
+    assert_eq!(fleet.archive(HUB), fleet.said[150..]);
+    assert!(fleet.sites.rooms[HUB].log_contains("Duty roster"));
 }
 
 #[test]
@@ -403,6 +417,44 @@ fn moderation_that_precedes_its_message_outlasts_the_loaded_history() {
     fleet.restart(TUG);
     let hub = &fleet.sites.rooms[HUB];
     assert!(hub.log_contains("#polite") && !hub.log_contains("#rude"));
+}
+
+fn retraction(id: &str) -> String {
+    format!("<retract xmlns='{}' id='{id}'/>", ns::RETRACT)
+}
+
+#[test]
+fn retraction_applies_to_an_earlier_message_that_arrives_after_it_but_not_to_a_later_one() {
+    let mut fleet = Fleet::new();
+    fleet.send(SHIP, "retraction", &(retraction("early") + "<body>retracted</body>"));
+    fleet.send(SHIP, "other retraction", &retraction("reused"));
+    fleet.restart(HUB);
+    fleet.send(SHIP, "reused", "<body>#written later</body>");
+    // An earlier time stands in for a slower route.
+    let now = &mut fleet.sites.rooms[SHIP].now;
+    now.wall = now.wall.minus(Duration::from_mins(2));
+    fleet.send(SHIP, "early", "<body>#overtaken</body>");
+    fleet.send(SHIP, "kept", "<body>#kept</body>");
+    assert_eq!(fleet.archive(HUB), ["written later", "kept"]);
+}
+
+#[test]
+fn correction_of_a_removed_message_is_refused_after_thousands_of_further_removals() {
+    let mut fleet = Fleet::new();
+    fleet.sites.offline.extend([SHIP, TUG]);
+    for number in 0..2000 {
+        let id = fleet.send(HUB, &format!("m{number}"), "<body>mistake</body>");
+        fleet.send(HUB, &format!("r{number}"), &retraction(&id));
+    }
+    fleet.restart(HUB);
+    let correct = |fleet: &mut Fleet, id: &str| {
+        let correction = format!("<body>#{id} again</body><replace xmlns='{}' id='{id}'/>", ns::CORRECT);
+        fleet.sites.act(HUB, |room| room.send_message(&client(HUB), &correction));
+        fleet.sites.rooms[HUB].log_contains(&format!("#{id} again"))
+    };
+    assert!(!correct(&mut fleet, "m0"));
+    fleet.send(HUB, "m1", "<body>a new message with a used id</body>");
+    assert!(correct(&mut fleet, "m1"));
 }
 
 #[test]

@@ -360,4 +360,15 @@ pub(super) fn tombstones_expire_and_are_bounded(store: &mut dyn Backend) {
     let next_day = Tombstone { destroyed_at: START.plus(Tombstone::LIFETIME), ..tombstone(2, None) };
     commit(store, lane, &[work(1, vec![Row::Tombstone(next_day.clone())])]);
     assert_eq!((read(store, 0), read(store, 2)), (None, Some(next_day)));
+
+    let copy = |n: u64| Tombstone { jid: bare(&format!("r{n}%ship.example@rooms.example")), ..tombstone(n, Some(n)) };
+    let copies = (0..=Tombstone::MAX_COPIES_PER_SHARD as u64).map(copy);
+    let next_week = START.plus(Tombstone::LIFETIME * 7);
+    let others = (0..100).map(|n| Tombstone { destroyed_at: next_week, ..tombstone(n, Some(n)) });
+    commit(store, lane, &[work(1, copies.chain(others).map(Row::Tombstone).collect())]);
+    let is_kept = |store: &mut dyn Backend, n| {
+        let found = store.read(&Query::Room { jid: copy(n).jid, limits: ALL });
+        matches!(found, Ok(QueryResult::Room { tombstone: Some(_), .. }))
+    };
+    assert!(!is_kept(store, 0) && is_kept(store, 1), "only further copies displace a copy's tombstone");
 }

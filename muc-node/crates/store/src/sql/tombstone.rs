@@ -13,8 +13,8 @@ pub const SHIM: Shim = Shim::Table {
 };
 
 /// Stores a tombstone and prunes the other tombstones of its shard. Pruning deletes expired tombstones. It also limits
-/// the number of tombstones of rooms that their owners destroyed, keeping the newest. Only the node that owns a shard
-/// writes that shard's tombstones, so nodes never wait for each other's row locks.
+/// the number of tombstones of rooms that their owners destroyed, keeping the newest. Those of copies have only such
+/// a limit. Only the node that owns a shard writes its tombstones, so nodes never wait for each other's row locks.
 ///
 /// The new tombstone may come from a clock that has jumped, so the others must have expired at the site's trusted time too.
 pub fn write(shard: Shard, tombstone: &Tombstone) -> Vec<Statement<'_>> {
@@ -30,12 +30,19 @@ pub fn write(shard: Shard, tombstone: &Tombstone) -> Vec<Statement<'_>> {
             [jid.value(), shard(), destroyed_at.value(), alternate.value(), owner_hash.value()],
         ),
         Statement::new(
-            "DELETE FROM tombstone WHERE shard = ?1 AND (destroyed_at <= ?2 \
-             AND NOT EXISTS (SELECT 1 FROM site_time WHERE trusted < destroyed_at + ?4) \
-             OR owner_hash IS NOT NULL AND jid NOT IN \
-             (SELECT jid FROM tombstone WHERE shard = ?1 AND owner_hash IS NOT NULL \
-             ORDER BY destroyed_at DESC, jid DESC LIMIT ?3))",
-            [shard(), expired.into(), Tombstone::MAX_FROM_OWNERS_PER_SHARD.into(), lifetime_ms.into()],
+            "DELETE FROM tombstone WHERE shard = ?1 AND CASE WHEN owner_hash IS NOT NULL AND replace(jid, '%', '') <> jid \
+             THEN jid NOT IN (SELECT jid FROM tombstone WHERE shard = ?1 AND owner_hash IS NOT NULL \
+             AND replace(jid, '%', '') <> jid ORDER BY destroyed_at DESC, jid DESC LIMIT ?5) \
+             ELSE destroyed_at <= ?2 AND NOT EXISTS (SELECT 1 FROM site_time WHERE trusted < destroyed_at + ?4) \
+             OR owner_hash IS NOT NULL AND jid NOT IN (SELECT jid FROM tombstone WHERE shard = ?1 \
+             AND owner_hash IS NOT NULL AND replace(jid, '%', '') = jid ORDER BY destroyed_at DESC, jid DESC LIMIT ?3) END",
+            [
+                shard(),
+                expired.into(),
+                Tombstone::MAX_FROM_OWNERS_PER_SHARD.into(),
+                lifetime_ms.into(),
+                Tombstone::MAX_COPIES_PER_SHARD.into(),
+            ],
         ),
     ]
 }

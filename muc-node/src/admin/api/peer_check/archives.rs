@@ -60,9 +60,6 @@ fn verdict(peer: &PeerConfig, archives: Archives, repaired: u64) -> Verdict {
     } else if peer.is_reserve() {
         (Passed, "the hub audits them".to_owned())
     } else {
-        (
-            Untested,
-            "no room is audited. That needs a room that stays joined, and release 0.4.0 on both sites".to_owned(),
-        )
+        (Untested, "no room is audited. That needs a joined room, and release 0.4.0 on both sites".to_owned())
     }
 }

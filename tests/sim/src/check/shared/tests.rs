@@ -77,16 +77,13 @@ fn removal_is_outdated_once_the_copy_has_a_later_message() {
 }
 
 #[test]
-fn gap_needs_both_a_lost_store_and_a_notice() {
+fn lost_store_excuses_no_gap() {
     for (author, lacking) in [(OWNER, 1), (GUEST, 0)] {
         let mut room = room();
         write(&mut room, author, 10, &[1 - lacking]);
         let mut after_loss = History::default();
         after_loss.sites[lacking].tail_lost = true;
-        assert_eq!(violated_rules_in(&room, after_loss.clone()), ["gap neither filled nor reported"]);
-        room.logs.get_mut(&lacking).unwrap().reports_gap = true;
-        assert_eq!(violated_rules(&room), ["gap neither filled nor reported"]);
-        assert_eq!(violated_rules_in(&room, after_loss), [""; 0]);
+        assert_eq!(violated_rules_in(&room, after_loss), ["gap not filled"]);
     }
 }
 

@@ -9,7 +9,6 @@ use warren_xmpp::stanza::Content;
 use super::SharedState;
 use crate::history::shared::{Access, AccessChange, Deletion, SharedLog, parse_shared_token};
 use crate::names::Micros;
-use crate::stanza::parse_notice;
 use crate::swarm::{RoomKind, RoomPlan};
 use crate::world::World;
 use crate::world::finish::rows_after;
@@ -195,7 +194,6 @@ fn read_into(log: &mut SharedLog, store: &Model, room: RoomId, after: Seq, now: 
     for row in rows_after(store, room, after) {
         let Some(Payload::Message(message)) = Payload::decode(&row.payload) else { continue };
         let content = Content::parse(&message.content).unwrap_or_default();
-        log.reports_gap |= parse_notice(&content).is_some_and(|notice| notice.type_ == "gap");
         let token = content.find("body", ns::CLIENT).and_then(|body| parse_shared_token(&body.text()));
         log.messages.extend(token.map(|token| (token, now)));
         log.early.extend(token.filter(|_| message.early));

@@ -13,7 +13,7 @@ use warren_node::admin::Command;
 use warren_room::payload::{Message, Payload};
 use warren_store::Model;
 use warren_testkit::memory::{Links, Network};
-use warren_xmpp::{Stanza, ns};
+use warren_xmpp::{Content, Stanza, ns};
 
 use super::plan::{Shape, Step};
 use crate::trees::files::fleet::{BASE_URL, File};
@@ -31,8 +31,6 @@ pub struct Written {
     pub is_removed: bool,
     /// The sites that have lost data since.
     pub losses: BTreeSet<usize>,
-    /// Those of them that have lost everything.
-    pub rebuilds: BTreeSet<usize>,
 }
 
 pub struct Fleet {
@@ -162,9 +160,6 @@ impl Fleet {
             Step::Rebuild(site) => {
                 self.replace_store(site, Model::default());
                 self.rebuilt.insert(site);
-                for message in self.written.values_mut() {
-                    message.rebuilds.insert(site);
-                }
             }
             Step::Recover(site) => self.recover(site, false),
             Step::EndRecovery(site) => self.end_recovery(site),
@@ -204,8 +199,15 @@ impl Fleet {
         self.recoveries += 1;
         self.rebuilt.remove(&site);
         let trust = self.peers_of(site).filter(|_| trusts_all).map(|other| domain(other).into()).collect();
-        let request = RecoveryRequest { id: self.recoveries.to_string().into(), trust, former_hub: None };
+        let release = self.withheld_from(site);
+        let request = RecoveryRequest { id: self.recoveries.to_string().into(), trust, release, former_hub: None };
         self.network.admin(site, Command::Recover(request)).unwrap();
+    }
+
+    /// The sites that the problem `HistoryWithheld` names.
+    pub fn withheld_from(&self, site: usize) -> BTreeSet<Box<str>> {
+        let peerings = self.network.sites[site].nodes().flat_map(warren_node::Node::peerings);
+        peerings.filter(|it| it.archive.withheld_at.is_some()).map(|it| it.peer.domain().as_str().into()).collect()
     }
 
     /// The administrator stops waiting for absent sites, but accepts no loss that more trust would avoid.
@@ -238,17 +240,7 @@ impl Fleet {
         let mut echo = echoes.iter().filter(|echo| number_of(echo.head.id.as_deref()) == Some(number));
         let stanza_id = echo.find_map(|echo| Some(echo.content.find("stanza-id", ns::SID)?.attr("id")?.into()));
         if let Some(stanza_id) = stanza_id {
-            self.written.insert(
-                number,
-                Written {
-                    site,
-                    stanza_id,
-                    file,
-                    is_removed: false,
-                    losses: BTreeSet::new(),
-                    rebuilds: BTreeSet::new(),
-                },
-            );
+            self.written.insert(number, Written { site, stanza_id, file, is_removed: false, losses: BTreeSet::new() });
         }
     }
 
@@ -266,17 +258,32 @@ impl Fleet {
         }
     }
 
-    /// The users' messages in a site's log, each with its number.
-    pub fn stored(&mut self, site: usize) -> Vec<(usize, Message)> {
+    fn messages(&mut self, site: usize) -> Vec<Message> {
         let room: BareJid = room(site);
         if self.network.room_rows(site, &room).is_none() {
             return Vec::new();
         }
         let rows = self.network.room_log(site, &room).into_iter().filter(|row| row.kind == LogKind::Message);
         let decode = |payload: Vec<u8>| match Payload::decode(&payload)? {
-            Payload::Message(message) => Some((number_of(message.id.as_deref())?, message)),
+            Payload::Message(message) => Some(message),
             _ => None,
         };
         rows.filter_map(|row| decode(row.payload)).collect()
+    }
+
+    /// The users' messages in a site's log, each with its number.
+    pub fn stored(&mut self, site: usize) -> Vec<(usize, Message)> {
+        let messages = self.messages(site).into_iter();
+        messages.filter_map(|message| Some((number_of(message.id.as_deref())?, message))).collect()
+    }
+
+    /// The numbers of the messages whose retraction or moderation is in a site's log.
+    pub fn removals(&mut self, site: usize) -> Vec<usize> {
+        let target = |message: Message| {
+            let content = Content::parse(&message.content).ok()?;
+            Some(content.find("retract", ns::RETRACT)?.attr("id")?.into_owned())
+        };
+        let targets: Vec<_> = self.messages(site).into_iter().filter_map(target).collect();
+        self.written.iter().filter(|(_, it)| targets.contains(&it.stanza_id)).map(|(number, _)| *number).collect()
     }
 }

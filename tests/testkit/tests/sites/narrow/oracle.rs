@@ -30,8 +30,6 @@ pub struct Failure {
 pub enum Excuse {
     /// Each site that had a message has lost it.
     LostEverywhere,
-    /// A site and its upstream site were both rebuilt, so neither knows that the site may read another site's message.
-    Withheld,
 }
 
 impl Excuse {
@@ -39,7 +37,6 @@ impl Excuse {
     pub fn ceiling_percent(self) -> u64 {
         match self {
             Self::LostEverywhere => 20,
-            Self::Withheld => 2,
         }
     }
 }
@@ -75,8 +72,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         fleet.network.clear_traffic();
         fleet.wait(60);
         let advised: Vec<_> = sites.clone().filter(|site| is_recovery_advised(fleet, *site)).collect();
-        excuses.remove(&Excuse::Withheld);
-        result = sites.clone().try_for_each(|site| check_site(fleet, site, &kept, &mut excuses));
+        result = sites.clone().try_for_each(|site| check_site(fleet, site, &kept));
         if result.is_ok() && !advised.is_empty() {
             result = fail("recovery still advised", format!("{advised:?}"));
         }
@@ -97,6 +93,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
 fn kept(fleet: &mut Fleet) -> Kept {
     let mut kept = Kept::default();
     for site in 0..fleet.shape.sites() {
+        kept.removals.extend(fleet.removals(site));
         for (number, message) in fleet.stored(site) {
             kept.messages.insert(number);
             kept.removals.extend(message.retracted.map(|_| number));
@@ -115,7 +112,7 @@ fn node(fleet: &Fleet, site: usize) -> &Node {
     fleet.network.sites[site].nodes().next().unwrap()
 }
 
-/// The problems `RecoveryNeeded` and `RecoveryIncomplete`, and the step of the manual that follows a rebuild.
+/// The problems `RecoveryNeeded`, `RecoveryIncomplete` and `HistoryWithheld`, and the step of the manual that follows a rebuild.
 fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
     let node = node(fleet, site);
     // No remedy is left for a file that a trusted source lacks.
@@ -123,10 +120,14 @@ fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
         |it: &SourceProgress| it.untrusted > 0 || it.failed_rooms > 0 || it.lost_files > 0 && !it.is_trusted;
     let record = node.recovery().filter(|record| record.ended.is_some() && !record.is_accepted);
     let is_incomplete = record.is_some_and(|record| record.sources.values().any(has_remedy));
-    fleet.rebuilt.contains(&site) || node.has_detected_loss() || node.lacks_messages() || is_incomplete
+    fleet.rebuilt.contains(&site)
+        || node.has_detected_loss()
+        || node.lacks_messages()
+        || is_incomplete
+        || !fleet.withheld_from(site).is_empty()
 }
 
-fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
+fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept) -> Result<(), Failure> {
     let stored = fleet.stored(site);
     for number in &kept.messages {
         let details = format!("m{number} on site {site}");
@@ -136,7 +137,6 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
         match copies[..] {
             // A removal can overtake its message.
             [] if must_be_removed => {}
-            [] if may_be_withheld(fleet, site, *number) => drop(excuses.insert(Excuse::Withheld)),
             [] => return fail("message missing", details),
             [(_, message)] if message.retracted.is_some() => {
                 if !may_be_removed {
@@ -152,12 +152,6 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
         }
     }
     Ok(())
-}
-
-fn may_be_withheld(fleet: &Fleet, site: usize, number: usize) -> bool {
-    let Some(message) = fleet.written.get(&number) else { return false };
-    let is_ship = site > usize::from(fleet.shape == Shape::Standby);
-    is_ship && message.site != site && message.rebuilds.contains(&site) && message.rebuilds.contains(&0)
 }
 
 /// Rooms keep measuring a clock that is wrong.

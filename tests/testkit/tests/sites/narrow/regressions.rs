@@ -69,3 +69,22 @@ fn rebuilt_site_that_first_joins_another_candidate_learns_of_its_loss() {
 fn upstream_site_reports_a_relayed_message_that_it_has_refused_and_its_origin_has_lost() {
     check(Candidates, &[Say(2, 0), Post(1, 1), Isolate(0), Wait(50_000), Restore(1)]);
 }
+
+#[test]
+fn retraction_applies_although_its_message_arrives_later_on_another_route() {
+    let before = [Isolate(3), Post(1, 2), Say(0, 3), Wait(298), Remove(1, 2)];
+    check(Standby, &[&before[..], &[Heal(3), Isolate(0), Wait(27_681), Isolate(3), Wait(41_391)]].concat());
+}
+
+#[test]
+fn restored_ship_notices_its_own_message_in_the_standby_s_backlog() {
+    check(Standby, &[Wait(62_691), Isolate(0), Wait(50_964), Post(2, 4), Heal(2), Restore(2), Wait(174_417)]);
+}
+
+#[test]
+fn hub_and_ship_that_are_rebuilt_together_get_everything_in_either_order() {
+    for [first, second] in [[0, 1], [1, 0]] {
+        let losses = [Say(0, 0), Post(2, 1), Say(1, 2), Say(0, 3), Say(2, 4), Wait(20_000), Rebuild(0), Rebuild(1)];
+        check(Star, &[&losses[..], &[Recover(first), Wait(60_000), Recover(second)]].concat());
+    }
+}

@@ -1,6 +1,6 @@
 //! Relates a message to its corrections (XEP-0308), including those that arrive after its removal.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use jid::BareJid;
@@ -11,10 +11,12 @@ use crate::ids::MessageDigest;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, Outbox, RoomInfo};
 
-/// The key of the record. It must never change.
+/// The key of the record with the newest ids. Those of the buckets append a number. They must never change.
 const RECORD_KEY: &str = "removed-ids";
-/// Each removal rewrites the record, which this limits to 8 KiB.
+/// For one record. A removal rewrites two records, which this limits to 8 KiB each.
 const MAX_REMOVED_IDS: usize = 1024;
+/// The buckets hold the ids of several times as many messages as a room retains by default.
+const BUCKETS: u64 = 64;
 
 /// The ids in a message that its author has chosen.
 struct ClientIds {
@@ -29,7 +31,7 @@ impl ClientIds {
     }
 
     fn new(id: Option<Box<str>>, content: &Content) -> Self {
-        let origin = id_in(content, "origin-id", ns::SID);
+        let origin = super::origin_id(content);
         Self { own: id.into_iter().chain(origin).collect(), corrected: corrected_id(content) }
     }
 
@@ -38,12 +40,8 @@ impl ClientIds {
     }
 }
 
-fn id_in(content: &Content, name: &str, ns: &str) -> Option<Box<str>> {
-    Some(content.find(name, ns)?.attr("id")?.into())
-}
-
 fn corrected_id(content: &Content) -> Option<Box<str>> {
-    id_in(content, "replace", ns::CORRECT)
+    Some(content.find("replace", ns::CORRECT)?.attr("id")?.into())
 }
 
 /// An original message and its corrections.
@@ -82,17 +80,29 @@ impl Versions {
     }
 }
 
-/// Keyed digests of the authors and client ids of the most recently removed messages, oldest first. With them, the room
-/// rejects a late correction before any occupant sees it, which a lookup in the store could not do.
+/// Keyed digests of the authors and client ids of the removed messages. With them, the room rejects a late correction
+/// before any occupant sees it, which a lookup in the store could not do.
 #[derive(Debug, Default)]
-pub(super) struct RemovedIds(VecDeque<MessageDigest>);
+pub(super) struct RemovedIds {
+    /// The digests of each record, oldest first. Those that leave the record `None` move to their bucket.
+    records: BTreeMap<Option<u64>, VecDeque<MessageDigest>>,
+    unsaved: BTreeSet<Option<u64>>,
+}
+
+/// The records that may hold a digest.
+fn places(digest: MessageDigest) -> [Option<u64>; 2] {
+    [None, Some(digest.0 % BUCKETS)]
+}
 
 impl RemovedIds {
-    /// Restores the record, and adds the tombstones among `messages`, which an earlier release may have written.
+    /// Restores the records, and adds the tombstones among `messages`, which an earlier release may have written.
     pub(super) fn restore(records: &[RecordRow], messages: &[Arc<DecodedRow>], info: &RoomInfo) -> Self {
-        let body = records.iter().find(|record| &*record.key == RECORD_KEY).map_or(&[][..], |record| &record.body);
-        let digests = body.as_chunks::<8>().0.iter().map(|bytes| MessageDigest(u64::from_be_bytes(*bytes)));
-        let mut removed = Self(digests.collect());
+        let mut removed = Self::default();
+        for record in records {
+            let Some(bucket) = record.key.strip_prefix(RECORD_KEY) else { continue };
+            let digests = record.body.as_chunks::<8>().0.iter().map(|bytes| MessageDigest(u64::from_be_bytes(*bytes)));
+            removed.records.insert(bucket.trim().parse().ok(), digests.collect());
+        }
         for logged in messages {
             let Some((author, message)) = authored(logged) else { continue };
             if message.retracted.is_some() {
@@ -104,9 +114,13 @@ impl RemovedIds {
         removed
     }
 
+    fn contains(&self, digest: MessageDigest) -> bool {
+        places(digest).iter().filter_map(|place| self.records.get(place)).any(|digests| digests.contains(&digest))
+    }
+
     /// Whether `content` corrects a removed message of `author`.
     pub(super) fn is_corrected_by(&self, author: &BareJid, content: &Content, info: &RoomInfo) -> bool {
-        corrected_id(content).is_some_and(|id| self.0.contains(&digest(info, author, &id)))
+        corrected_id(content).is_some_and(|id| self.contains(digest(info, author, &id)))
     }
 
     /// Remembers the `ids` of the versions of `removed`, in the same commit as their tombstones.
@@ -126,7 +140,7 @@ impl RemovedIds {
     }
 
     pub(super) fn on_append(&mut self, logged: &DecodedRow, info: &RoomInfo, outbox: &mut Outbox) {
-        if !self.0.is_empty()
+        if !self.records.is_empty()
             && let Some((author, message)) = authored(logged)
             && self.release(&author, message, info)
         {
@@ -135,28 +149,45 @@ impl RemovedIds {
     }
 
     fn insert(&mut self, digest: MessageDigest) {
-        if !self.0.contains(&digest) {
-            self.0.push_back(digest);
+        if !self.contains(digest)
+            && let Some(oldest) = self.push(None, digest)
+        {
+            self.push(places(oldest)[1], oldest);
         }
-        if self.0.len() > MAX_REMOVED_IDS {
-            self.0.pop_front();
-        }
+    }
+
+    /// Returns the digest that no longer fits in the record.
+    fn push(&mut self, place: Option<u64>, digest: MessageDigest) -> Option<MessageDigest> {
+        self.unsaved.insert(place);
+        let digests = self.records.entry(place).or_default();
+        digests.push_back(digest);
+        if digests.len() > MAX_REMOVED_IDS { digests.pop_front() } else { None }
     }
 
     /// Forgets the ids that a newer message reuses, so that its author can correct it. Returns whether there were any.
     fn release(&mut self, author: &BareJid, message: &Message, info: &RoomInfo) -> bool {
-        if self.0.is_empty() {
+        if self.records.is_empty() {
             return false;
         }
-        let reused: Vec<_> = ClientIds::of(message).own.iter().map(|id| digest(info, author, id)).collect();
-        let before = self.0.len();
-        self.0.retain(|digest| !reused.contains(digest));
-        self.0.len() < before
+        let mut has_changed = false;
+        for reused in ClientIds::of(message).own.iter().map(|id| digest(info, author, id)) {
+            for place in places(reused) {
+                if let Some(digests) = self.records.get_mut(&place).filter(|digests| digests.contains(&reused)) {
+                    digests.retain(|digest| *digest != reused);
+                    self.unsaved.insert(place);
+                    has_changed = true;
+                }
+            }
+        }
+        has_changed
     }
 
-    fn save(&self, outbox: &mut Outbox) {
-        let body = self.0.iter().flat_map(|digest| digest.0.to_be_bytes()).collect();
-        outbox.persist(Row::Record(RecordRow { key: RECORD_KEY.into(), body }));
+    fn save(&mut self, outbox: &mut Outbox) {
+        for place in std::mem::take(&mut self.unsaved) {
+            let key = place.map_or_else(|| RECORD_KEY.into(), |bucket| format!("{RECORD_KEY} {bucket}").into());
+            let body = self.records.get(&place).into_iter().flatten().flat_map(|it| it.0.to_be_bytes()).collect();
+            outbox.persist(Row::Record(RecordRow { key, body }));
+        }
     }
 }
 

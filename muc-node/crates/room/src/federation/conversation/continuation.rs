@@ -88,14 +88,20 @@ impl CopyState {
         true
     }
 
-    /// Replaces each neighbour that is no longer a peer by the site that now leads to its member.
+    /// Replaces each neighbour that is no longer a peer by the site that now leads to its member. If that member's
+    /// account was lost with a replaced hub, the conversation ends.
     fn reroute(&mut self, room: &BareJid, members: &[BareJid; 2], site: &Site) {
         let Some(rooms) = route::neighbours(room, members, site) else { return };
-        for (side, new) in self.sides.iter_mut().zip(rooms) {
+        for ((side, new), member) in self.sides.iter_mut().zip(rooms).zip(members) {
             let Some((old, new)) = side.room.as_ref().zip(new) else { continue };
             let Some(peer) = site.peers.get(new.domain().as_str()).filter(|peer| !peer.is_standby()) else { continue };
             let is_own_ship = peer.offers_rooms && peer.vouch != Vouch::Any;
-            if !self.has_ended && (is_own_ship || peer.subscribe && is_gone(old.domain().as_str(), site)) {
+            let is_new_hub = peer.subscribe && *old != new && is_gone(old.domain().as_str(), site);
+            let hosts_member = |room: &BareJid| hosts_users(room.domain().as_str(), member.domain().as_str(), site);
+            if is_new_hub && hosts_member(old) && !hosts_member(&new) {
+                side.is_closed = true;
+                self.has_ended = true;
+            } else if !self.has_ended && (is_own_ship || is_new_hub) {
                 side.room = Some(new);
             }
         }

@@ -87,8 +87,12 @@ impl PeerFeature<'_, Transfers> {
     }
 
     fn is_recent_and_quick(&self, file: &FileRow) -> bool {
-        let limits = file.source.as_ref().and_then(|source| Limits::for_peer(self.room.info.site(), source));
-        file.seq > Some(self.last_old_position()) && limits.is_some_and(|limits| limits.admits_automatically(file))
+        file.seq > Some(self.last_old_position()) && self.is_quick(file) == Some(true)
+    }
+
+    /// Whether the link to the file's source admits it without a request. `None` if there is no such link.
+    fn is_quick(&self, file: &FileRow) -> Option<bool> {
+        Some(Limits::for_peer(self.room.info.site(), file.source.as_ref()?)?.admits_automatically(file))
     }
 
     /// Adds a source that the recovery trusts, and asks it for the lost files.
@@ -122,7 +126,13 @@ impl PeerFeature<'_, Transfers> {
 
     pub(super) fn continue_scan(&mut self, files: Vec<FileRow>, state: FileState, through: Seq) {
         for file in files.into_iter().filter(|file| file.state == state) {
-            self.revisit(file);
+            // Outside a recovery, only a user retries a file that exceeds the link's limit.
+            if state != FileState::Unavailable
+                || self.room.info.site().recovery.is_some()
+                || self.is_quick(&file) != Some(false)
+            {
+                self.revisit(file);
+            }
         }
         self.scan_after(state, through);
     }

@@ -139,7 +139,7 @@ impl Joins<'_> {
             return;
         }
         self.room.repair().check_response(peer, Some(resumed));
-        self.offer_archive_to_rebuilt_relay(peer, resumed, fmuc);
+        self.room.repair().offer_archive_to_rebuilt_relay(peer, resumed, fmuc);
         self.room.repair().check_for_lost_entries(peer, resumed.h.as_deref());
         // The switch deletes the acknowledgements of less preferred rooms.
         let seen_limit = Positions::of(self.room, peer).seen_limit();
@@ -168,18 +168,6 @@ impl Joins<'_> {
             self.replace_outdated_offer(peer, fmuc.extensions);
         } else {
             self.drive_peering(peer, Event::Lost(Loss::Gap));
-        }
-    }
-
-    /// A relay that has lost its data may have acknowledged this copy's messages without passing them on. A fleet with
-    /// a standby has its own procedure.
-    fn offer_archive_to_rebuilt_relay(&mut self, peer: &BareJid, resumed: &Resumed, fmuc: &Fmuc) {
-        if self.room.info.shares().source() == Some(peer)
-            && fmuc.path.as_ref().is_some_and(|path| !path.is_empty())
-            && !self.policy().is_in_standby_fleet()
-            && self.room.federation.peering(peer).is_some_and(|peering| peering.has_lost_its_data(resumed.session))
-        {
-            self.room.recovery().announce_archive();
         }
     }
 

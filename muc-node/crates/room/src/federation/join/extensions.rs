@@ -24,14 +24,15 @@ impl JoinSender<'_> {
             pause: self.offers_pause(peer),
             time: Some(self.now.wall),
             versions: Some(self.room.peer_features.announcements.floor_for(peer, self.now)),
-            audit: self.audit_offer(peer).filter(|_| self.policy().always_joins(peer)),
+            audit: self.audit_offer(peer),
         }
     }
 
-    /// A replica follows its primary room, a conversation resends everything by itself, and the peering of a ship with
-    /// the standby ends with the failover.
+    /// A replica follows its primary room, and a conversation resends everything by itself. An on-demand room and the
+    /// peering of a ship with the standby do not last.
     fn audit_offer(&self, peer: &BareJid) -> Option<CheckId> {
         let is_exempt = self.room.info.is_replica()
+            || self.room.info.is_on_demand()
             || self.room.federation.conversation.is_some()
             || self.policy().is_reserve(peer);
         (!is_exempt).then(|| self.room.peer_features.recoveries.received_check(peer))

@@ -2,10 +2,10 @@
 //! node.
 
 use jid::{BareJid, Jid, ResourceRef};
-use warren_federation::peering::{DeferredResponse, JoinRequest};
+use warren_federation::peering::{DeferredResponse, JoinRequest, JoinStamp};
 use warren_federation::{Announcement, Event, Fmuc, JoinRefusal, Loss, OccupantDiff, Privileges, wire};
 use warren_model::fault::injected;
-use warren_model::{Direction, Flavour, PeeringState, Seq};
+use warren_model::{Direction, Flavour, PeeringState};
 use warren_xmpp::{El, Stanza, ns};
 
 use super::{JoinSender, Joins, throttle};
@@ -82,7 +82,10 @@ impl Joins<'_> {
         }
         peering.parts.covered = covered;
         let rx_last = peering.accept_join(join, now);
-        let is_newest = peering.numbering.advance_newest_join(fmuc.sync, fmuc.extensions.time);
+        let stamp = fmuc.sync.zip(fmuc.extensions.time).map(|(number, time)| JoinStamp(number, time));
+        if let Some(stamp) = stamp {
+            peering.numbering.advance_newest_join(stamp);
+        }
         let warren = peering.is_warren();
         let extensions = fmuc.extensions;
         let sync = SyncStart { extensions, session: fmuc.session, is_replica: fmuc.replica, position };
@@ -122,7 +125,7 @@ impl Joins<'_> {
         }
         if let Some((user, nick)) = joining_user {
             // An outdated join may predate the end of the user's listing, which no later sync would repeat.
-            let may_be_unlisted = !is_newest && self.room.federation.listings.first_end_after(Seq(0)).is_some();
+            let may_be_unlisted = stamp.is_some_and(|stamp| self.room.federation.listings.has_ended_since(peer, stamp));
             let listed = if may_be_unlisted { None } else { fmuc.listed };
             self.room.presence().handle_remote_presence(
                 peer,

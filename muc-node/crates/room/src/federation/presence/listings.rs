@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use jid::{BareJid, Jid, ResourceRef};
 use serde::{Deserialize, Serialize};
+use warren_federation::peering::JoinStamp;
 use warren_federation::{Privileges, Record, records, wire};
 use warren_model::people::{Lookup, People};
 use warren_model::{Affiliation, LogKind, RecordRow, Role, Row, Seq};
@@ -65,6 +66,18 @@ impl Record for Listing {
     const KIND: &str = "listed";
 }
 
+/// The newest join of a downstream site when a listing of that site last ended.
+#[derive(Debug, Serialize, Deserialize)]
+struct LastEnd(JoinStamp);
+
+impl Record for LastEnd {
+    const KIND: &str = "unlisted";
+}
+
+fn site_of(peer: &BareJid) -> BareJid {
+    BareJid::from_parts(None, peer.domain())
+}
+
 /// The listings that this room has sent or received.
 #[derive(Debug, Default)]
 pub(crate) struct Listings {
@@ -73,11 +86,12 @@ pub(crate) struct Listings {
     is_reviewed: bool,
     /// The log positions of the latest ends since the room was loaded.
     recent_ends: VecDeque<Seq>,
+    last_ends: BTreeMap<BareJid, LastEnd>,
 }
 
 impl Listings {
     pub(in crate::federation) fn restore(rows: &[RecordRow]) -> Self {
-        Self { users: Listing::restore(rows).collect(), ..Self::default() }
+        Self { users: Listing::restore(rows).collect(), last_ends: LastEnd::restore(rows).collect(), ..Self::default() }
     }
 
     pub(crate) fn users(&self) -> impl ExactSizeIterator<Item = &BareJid> {
@@ -94,6 +108,11 @@ impl Listings {
             0 if self.recent_ends.len() == MAX_RECENT_ENDS => Some(Seq(seq.0 + 1)),
             index => self.recent_ends.get(index).copied(),
         }
+    }
+
+    /// Whether `peer` may have ended a listing after it sent this join.
+    pub(in crate::federation) fn has_ended_since(&self, peer: &BareJid, join: JoinStamp) -> bool {
+        self.last_ends.get(&site_of(peer)).is_some_and(|end| !join.is_after(end.0))
     }
 
     /// Must be called when the access of many users may have changed.
@@ -224,6 +243,12 @@ impl Presence<'_> {
         let has_returned = self.room.occupants.of_account(user).any(|it| it.peer().is_some_and(|other| other != peer));
         if self.policy().may_vouch(peer, user) && !has_returned {
             self.end_listing(user);
+        }
+        let state = &mut self.room.federation;
+        if let Some(join) = state.peering(peer).and_then(|peering| peering.numbering.newest_join())
+            && state.listings.last_ends.insert(site_of(peer), LastEnd(join)).is_none_or(|known| known.0 != join)
+        {
+            LastEnd(join).save(&site_of(peer), &mut self.room.outbox);
         }
     }
 

@@ -143,9 +143,12 @@ impl Recovery<'_> {
         }
         let author = entry.author.as_ref();
         let is_erased = author.is_some_and(|it| self.room.peer_features.erasures.covers(&it.to_bare(), entry.time));
+        let origin_id = retract::origin_id(&content);
+        let client_ids = [entry.client_id.as_deref(), origin_id.as_deref()];
+        let message = retract::Arrival { stanza_id: &entry.id, client_ids, author, sent_at: entry.time };
         if is_erased {
             entry.state = State::Erased;
-        } else if (index.has_retraction_of(&entry.id, author) || retract::is_moderated_by_peer(self.room, &entry.id))
+        } else if (index.has_retraction_of(&entry.id, author) || retract::is_already_removed(self.room, &message))
             && !entry.nick.is_empty()
             || author.is_some_and(|author| retract::corrects_removed_message(self.room, author, &content))
         {

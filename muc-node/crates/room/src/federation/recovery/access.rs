@@ -118,17 +118,23 @@ impl Recovery<'_> {
             since: if is_upstream { UnixMs(0) } else { log.history_start(info, self.now) },
             ..shared
         };
-        // A room that hides its past shows a site only what was said while that site was joined.
-        let hides_past = info.config().archive_disabled || info.config().history.max_messages == 0;
-        if let Some(admission) = state.lineage.admission(peer)
-            && (!hides_past || is_upstream || state.peering(peer).is_some_and(Peering::is_always_joined))
-        {
+        if let Some(admission) = self.effective_admission(peer) {
             readable.past = state.lineage.past_admissions(peer);
             let history = if is_upstream { None } else { admission.history };
             readable.after = readable.after.min(history.unwrap_or(admission.head));
             readable.since = readable.since.min(admission.since());
         }
         readable
+    }
+
+    /// A room that hides its past shows a site only what was said while that site was joined.
+    fn effective_admission(&self, peer: &BareJid) -> Option<Admission> {
+        let config = self.room.info.config();
+        let state = &self.room.federation;
+        let hides_past = config.archive_disabled || config.history.max_messages == 0;
+        let stays_joined =
+            self.policy().is_uplink_candidate(peer) || state.peering(peer).is_some_and(Peering::is_always_joined);
+        state.lineage.admission(peer).filter(|_| !hides_past || stays_joined)
     }
 
     /// Evidence of how long this room has taken part without a withdrawal. The source may lack some of the messages.
@@ -143,7 +149,7 @@ impl Recovery<'_> {
     }
 
     /// A rebuilt room does not know when it first admitted a site. Unless the standby has supplied that time, the
-    /// room infers it from the site's oldest message.
+    /// room infers it from the site's oldest message. If the site has lost that too, the administrator decides.
     pub(super) fn accept_archive_proofs(&mut self, peer: &BareJid, proofs: &[u64]) {
         let Some(admission) = self.room.federation.lineage.admission(peer).filter(|it| !it.is_confirmed) else {
             return;
@@ -158,8 +164,45 @@ impl Recovery<'_> {
             let earlier = Admission { head, last_at: time, ..Admission::default() };
             self.room.federation.lineage.readmit(peer.domain().as_str(), earlier);
             self.room.federation.lineage.backdate(peer.domain().as_str(), time);
-            self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
         }
+        let lacks_proof = admission.history.is_some() && proven.is_none() && self.has_only_new_messages(proofs);
+        self.review_doubt(peer, lacks_proof.then_some(admission.head));
+        self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
+    }
+
+    /// `unproven` is the end of the log at the admission of `peer`, if the peer has no message from before that.
+    fn review_doubt(&mut self, peer: &BareJid, unproven: Option<Seq>) {
+        let site = peer.domain().as_str();
+        let is_before = |head, item: &Item| item.seq <= head && item.kind == LogKind::Message;
+        // The order of two recoveries must not matter, so the peer's lack of proof outlasts this request.
+        if unproven.is_some_and(|head| !self.archive_index().iter().any(|(_, item)| is_before(head, item))) {
+            self.room.federation.lineage.mark_unproven(site);
+        }
+        let lineage = &self.room.federation.lineage;
+        let is_released = lineage.is_released(site);
+        let after = if is_released || lineage.is_unproven(site) { Some(Seq(0)) } else { unproven };
+        if !after.is_some_and(|after| self.withholds_recovered(peer, after)) {
+            return;
+        }
+        if is_released {
+            self.room.federation.lineage.backdate(site, UnixMs(0));
+        } else {
+            self.room.federation.lineage.withhold(site, self.now.wall);
+        }
+    }
+
+    /// Whether the start of its admission keeps `peer` from a message that was recovered after the position `after`.
+    fn withholds_recovered(&self, peer: &BareJid, after: Seq) -> bool {
+        let readable = self.readable_by(peer);
+        let mut recovered = self.archive_index().iter().filter(|(_, item)| item.is_recovered && item.seq > after);
+        self.effective_admission(peer).is_some()
+            && recovered.any(|(point, item)| item.kind == LogKind::Message && !readable.covers(*point, item))
+    }
+
+    /// Whether a site with these proofs has nothing from before this room's loss.
+    fn has_only_new_messages(&self, proofs: &[u64]) -> bool {
+        let new = self.archive_index().iter().filter(|(_, item)| !item.is_recovered);
+        new.filter(|(point, _)| proofs.contains(&proof(**point))).count() == proofs.len()
     }
 
     /// Adopts what the other one of a hub and its standby knows about the sites.

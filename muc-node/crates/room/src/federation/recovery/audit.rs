@@ -28,6 +28,8 @@ const MIN_INTERVAL: Duration = Duration::from_hours(1);
 pub(super) struct Audits {
     peers: BTreeMap<BareJid, Audit>,
     pub holes: Holes,
+    /// The earliest time at which a sync makes the room ask for its unavailable files again.
+    next_file_retry: Duration,
     pub due: Option<Duration>,
 }
 
@@ -39,6 +41,7 @@ struct Audit {
     started_at: Option<Duration>,
     /// The administrator has asked for the next check, so it also asks for the peer's.
     is_mutual: bool,
+    follows_sync: bool,
     outgoing: Outgoing,
     incoming: Incoming,
     repaired: u64,
@@ -71,7 +74,7 @@ enum Incoming {
 impl Audits {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
         let peers = Ledger::restore(rows).map(|(peer, ledger)| (peer, Audit { ledger, ..Audit::default() }));
-        Self { peers: peers.collect(), holes: Holes::from_records(rows), due: None }
+        Self { peers: peers.collect(), holes: Holes::from_records(rows), ..Self::default() }
     }
 
     pub(super) fn wake_at(&mut self, time: Duration) {
@@ -120,6 +123,7 @@ impl Recoveries {
             missing.is_some() && self.pulls.iter().any(|(source, pull)| pull.session.is_some() && state.is_up(source));
         let status = ArchiveStatus {
             missing: if is_searching { 0 } else { missing.unwrap_or(0) },
+            withheld_at: state.lineage.withheld_at(peer),
             is_running: is_searching || pull.is_some_and(Pull::is_busy),
             ..ArchiveStatus::default()
         };
@@ -141,7 +145,7 @@ impl Recovery<'_> {
         &mut self.room.peer_features.recoveries.audits
     }
 
-    pub(super) fn is_audited_with(&self, peer: &BareJid) -> bool {
+    pub(in crate::federation) fn is_audited_with(&self, peer: &BareJid) -> bool {
         self.room.federation.peering(peer).is_some_and(is_audited)
     }
 
@@ -177,6 +181,7 @@ impl Recovery<'_> {
         let intact_since = self.audits().intact_since(peer);
         self.with_audit(peer, |this, audit| {
             audit.ledger.intact_since = intact_since;
+            audit.follows_sync = true;
             let room = &mut *this.room;
             let ledger = &mut audit.ledger;
             if ledger.on_sync(sync.session, sync.extensions.audit.unwrap_or_default(), now.wall) {
@@ -207,6 +212,11 @@ impl Recovery<'_> {
     /// Called when a peer has named an entry that a restore has removed from the log.
     pub(in crate::federation) fn audit_after_restore(&mut self) {
         self.audit_after_loss(DELAY_AFTER_SYNC);
+    }
+
+    /// Compares the entries of one instant with `peer`, which has sent one that the room has not logged.
+    pub(in crate::federation) fn audit_message_at(&mut self, peer: &BareJid, sent_at: UnixMs) {
+        self.pull_for_audit(peer, Range::of_times(sent_at, sent_at));
     }
 
     /// Checks the log for holes, and audits the peers at the site `domain` in both directions.
@@ -329,6 +339,11 @@ impl Recovery<'_> {
         audit.starts_at = Some(self.now.mono + INTERVAL);
         audit.started_at = Some(self.now.mono);
         self.compare_all_if_due(peer, audit);
+        let now = self.now.mono;
+        if std::mem::take(&mut audit.follows_sync) && self.audits().next_file_retry <= now {
+            self.audits().next_file_retry = now + MIN_INTERVAL;
+            self.room.files().retry_lost_files();
+        }
         let scan = self.new_scan(audit.ledger.confirmed_through());
         self.continue_outgoing(peer, audit, scan);
     }

@@ -27,10 +27,10 @@ pub fn is_on_former_hub(room: &BareJid, former_hub: Option<&str>) -> bool {
     copy::with_parents(room.domain().as_str()).take(2).any(|domain| former_hub == Some(domain))
 }
 
-/// The room that a copy follows, or has followed until it was declared here, if its hub is no longer a peer.
+/// The room that a copy follows, or has followed until it became the original, if its hub is no longer a peer.
 pub fn lost_source(room: &Room) -> Option<&BareJid> {
     let shares = room.info.shares();
-    let source = if room.info.is_declared() { room.federation.sharing.former_source() } else { shares.source() };
+    let source = if shares.is_copy() { shares.source() } else { room.federation.sharing.former_source() };
     source.filter(|source| !shares.is_invited_copy() && is_gone(source.domain().as_str(), room.info.site()))
 }
 
@@ -47,7 +47,8 @@ pub fn holding(rows: &RoomRows, site: &Site, asker: &str, former_hub: Option<&st
             && site.peers.get(asker).is_some_and(|peer| peer.subscribe);
         if is_asker(source) || is_inherited {
             let original = copy::on_demand_upstream(&rows.room.jid, site).filter(is_asker);
-            let is_created = original.is_some() || is_asker(source) && shares.follows_created_room();
+            let is_created =
+                original.is_some() || shares.follows_created_room() && (is_asker(source) || !shares.is_invited_copy());
             let room = original.or_else(|| BareJid::new(&format!("{}@{asker}", rows.room.jid.node()?)).ok())?;
             let details = El::ns("copy", ns::WARREN_FMUC)
                 .attr_opt("created", is_created.then_some("true"))

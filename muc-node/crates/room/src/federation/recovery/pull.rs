@@ -155,10 +155,15 @@ impl Recovery<'_> {
         pull.save(source, &mut self.room.outbox);
     }
 
-    /// Compares again if `source` has relayed one of this room's own messages, which an earlier pull could not return.
-    /// The message may have been on another route then, such as in a standby's backlog.
-    pub(in crate::federation) fn pull_if_lost(&mut self, source: &BareJid, own_id: &str) {
-        if self.room.peer_features.recoveries.pulls.contains_key(source) && self.reveals_loss(source, own_id) {
+    /// Compares the archives if `source` has relayed one of this room's own messages that the log lacks. Without the
+    /// audit, only a source that the room has asked before is asked again.
+    pub(in crate::federation) fn pull_if_lost(&mut self, source: &BareJid, own_id: &str, sent_at: UnixMs) {
+        if !self.reveals_loss(source, own_id) {
+            return;
+        }
+        if self.is_audited_with(source) {
+            self.audit_message_at(source, sent_at);
+        } else if self.room.peer_features.recoveries.pulls.contains_key(source) {
             self.pull_archive(source);
         }
     }
@@ -189,6 +194,10 @@ impl Recovery<'_> {
             pull.missing = Missing::default();
             pull.want(Range::ALL);
             pull.save(&call.source, &mut self.room.outbox);
+            for site in &recovery.released {
+                self.room.federation.lineage.release(site);
+            }
+            self.room.federation.lineage.save_changes(&self.room.info, &mut self.room.outbox);
             self.room.joins().invite_forgotten_peer(&call.source);
         }
         self.report_recovery(&call.source);

@@ -103,7 +103,7 @@ impl Recovery<'_> {
             }
             Request::Admissions => Some(Response::Equal),
             _ if !self.prepare_index() => None,
-            Request::Compare { range, digest, count, proofs, audit, .. } => {
+            Request::Compare { range, digest, count, proofs, audit, keep, .. } => {
                 let recoveries = &mut self.room.peer_features.recoveries;
                 let limiter = recoveries.comparisons.entry(peer.domain().as_str().into()).or_default();
                 let ready_at = limiter.ready_at(COMPARISON_RATE);
@@ -111,12 +111,10 @@ impl Recovery<'_> {
                     recoveries.wake_at(ready_at);
                     return None;
                 }
-                let scanned = if proofs.is_some() {
-                    recoveries.index.iter().count()
-                } else {
-                    recoveries.index.range(*range).count()
-                };
-                limiter.charge(scanned, COMPARISON_RATE, self.now.mono);
+                let total = recoveries.index.iter().len();
+                let keep = keep.and_then(|keep| usize::try_from(keep).ok()).filter(|keep| *keep < total);
+                let scanned = if proofs.is_some() { total } else { recoveries.index.range(*range).count() };
+                limiter.charge(scanned + keep.unwrap_or(0), COMPARISON_RATE, self.now.mono);
                 if let Some(proofs) = proofs {
                     self.accept_archive_proofs(peer, proofs);
                 }
@@ -124,7 +122,12 @@ impl Recovery<'_> {
                 let is_upstream = self.policy().is_uplink_candidate(peer);
                 let start = self.room.federation.lineage.audit_start().after;
                 let is_audited = |item: &Item| item.kind == LogKind::Message && item.seq > start;
-                let is_readable = |point, item: &Item| readable.covers(point, item) && (!audit || is_audited(item));
+                let messages = self.archive_index().iter().rev().filter(|(_, item)| item.kind == LogKind::Message);
+                let newest_surplus = keep.and_then(|keep| messages.map(|(point, _)| *point).nth(keep));
+                let is_kept = |point, item: &Item| item.kind != LogKind::Message || Some(point) > newest_surplus;
+                let is_readable = |point, item: &Item| {
+                    readable.covers(point, item) && (!audit || is_audited(item)) && is_kept(point, item)
+                };
                 Some(describe_range(self.archive_index(), *range, (*digest, *count), is_readable, is_upstream))
             }
             Request::Fetch(keys) => {

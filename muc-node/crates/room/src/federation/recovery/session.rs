@@ -45,8 +45,6 @@ pub(super) struct Session {
     request: Option<(u64, Request)>,
     assembly: Assembly,
     pub response: Option<Response>,
-    /// How far the source's clock is ahead.
-    lead: Duration,
     /// When the request was last sent, or a piece of its response arrived.
     active_at: Duration,
     /// The request is repeated this long after that.
@@ -75,8 +73,7 @@ impl Session {
             self.assembly.add(piece)
         };
         match signal? {
-            Signal::Response(number, time, response) if self.request.as_ref().is_some_and(|it| it.0 == number) => {
-                self.lead = time.since(now.wall);
+            Signal::Response(number, _, response) if self.request.as_ref().is_some_and(|it| it.0 == number) => {
                 self.response = Some(response);
                 None
             }
@@ -162,7 +159,10 @@ impl Recovery<'_> {
         let is_compared = |item: &Item| !audit || item.kind == LogKind::Message;
         let (range, digest, count) = session.ranges.next_range(self.archive_index(), since, is_compared)?;
         let proofs = (!std::mem::replace(&mut session.has_sent_proofs, true)).then(|| self.archive_proofs());
-        Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit })
+        // The range of an ordinary audit is recent in any case.
+        let may_be_old = !audit || session.range == Range::ALL;
+        let keep = self.room.info.config().retention.max_messages.filter(|_| may_be_old);
+        Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit, keep })
     }
 
     /// The time of the oldest message that this room's retention would have kept.
@@ -190,12 +190,6 @@ impl Recovery<'_> {
         session.steps += 1;
         if session.steps > MAX_STEPS || session.ranges.is_overgrown() {
             return Err(MALFORMED.into());
-        }
-        if let Request::Compare { range, proofs: Some(_), .. } = request
-            && range.1 < Range::ALL.1
-            && session.lead >= Duration::from_secs(1)
-        {
-            session.ranges.push(Range(range.1, (range.1.0.plus(session.lead), 0)));
         }
         match (request, response) {
             (_, Response::Refused(cause)) => {

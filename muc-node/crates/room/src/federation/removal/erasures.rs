@@ -254,6 +254,8 @@ impl PeerFeature<'_, Erasures> {
     fn handle_erase_report(&mut self, peer: &BareJid, id: &str, sites: &SiteStates) {
         let own_site = peer.domain().as_str();
         let mut sites = sites.clone();
+        // After a failover, a request can return to this site, which knows its own state.
+        sites.remove(self.room.info.jid().domain().as_str());
         // A peer can confirm only for the sites whose messages it may relay.
         for (site, state) in sites.iter_mut().filter(|(site, _)| &***site != own_site) {
             if !BareJid::new(site).is_ok_and(|site| self.policy().may_relay_ids_of(peer, &site))

@@ -46,6 +46,16 @@ pub(in crate::federation) struct PastAdmission {
     pub times: std::ops::Range<UnixMs>,
 }
 
+/// The state of the recovered messages that a site may have had, after both have forgotten when it was admitted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Doubt {
+    /// The site has had nothing from before the start of this log. What it gets later proves no admission.
+    Unproven,
+    /// The site first asked for them at this time.
+    Withheld(UnixMs),
+    Released,
+}
+
 /// The end of the log when a release with the audit first loaded the room. Earlier releases stored no refusals, and
 /// not every period in which the room was not shared.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -70,6 +80,8 @@ pub(in crate::federation) struct Lineage {
     /// The periods for which a site was permitted before.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     earlier: BTreeMap<Box<str>, Vec<PastAdmission>>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    doubts: BTreeMap<Box<str>, Doubt>,
     /// The hubs of this site that have taken part, each with whether it has stopped being a peer.
     #[serde(default)]
     hubs: BTreeMap<Box<str>, bool>,
@@ -132,6 +144,7 @@ impl Lineage {
         }
         let admission = |site: &str| self.admissions.get(site).copied().unwrap_or(new);
         self.admissions = sites.iter().map(|site| (site.clone(), admission(site))).collect();
+        self.doubts.retain(|site, _| sites.contains(site));
         self.has_changed = true;
     }
 
@@ -164,8 +177,46 @@ impl Lineage {
     pub(in crate::federation) fn confirm(&mut self, site: &str, since: UnixMs) {
         if let Some(admission) = self.admissions.get_mut(site).filter(|admission| since != admission.since()) {
             *admission = Admission { since: Some(since), is_confirmed: true, ..*admission };
+            self.doubts.remove(site);
             self.has_changed = true;
         }
+    }
+
+    /// Records that the room withholds recovered messages from a site only because neither knows its admission.
+    pub(in crate::federation) fn withhold(&mut self, site: &str, now: UnixMs) {
+        if !self.doubts.contains_key(site) || self.is_unproven(site) {
+            self.doubts.insert(site.into(), Doubt::Withheld(now));
+            self.has_changed = true;
+        }
+    }
+
+    pub(in crate::federation) fn mark_unproven(&mut self, site: &str) {
+        if !self.doubts.contains_key(site) {
+            self.doubts.insert(site.into(), Doubt::Unproven);
+            self.has_changed = true;
+        }
+    }
+
+    pub(in crate::federation) fn is_unproven(&self, site: &str) -> bool {
+        self.doubts.get(site) == Some(&Doubt::Unproven)
+    }
+
+    pub(in crate::federation) fn withheld_at(&self, peer: &BareJid) -> Option<UnixMs> {
+        match self.doubts.get(peer.domain().as_str())? {
+            Doubt::Withheld(at) => Some(*at),
+            Doubt::Unproven | Doubt::Released => None,
+        }
+    }
+
+    /// Records the administrator's decision that a site may have the messages for which the room has no admission.
+    pub(in crate::federation) fn release(&mut self, site: &str) {
+        if self.admissions.contains_key(site) {
+            self.has_changed |= self.doubts.insert(site.into(), Doubt::Released) != Some(Doubt::Released);
+        }
+    }
+
+    pub(in crate::federation) fn is_released(&self, site: &str) -> bool {
+        self.doubts.get(site) == Some(&Doubt::Released)
     }
 
     /// On a standby: records that the hub has admitted a site to the messages from the time `since`.

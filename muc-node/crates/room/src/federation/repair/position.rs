@@ -39,9 +39,9 @@ pub(in crate::federation) struct Start {
 /// Judges one peer's statements about this room's log.
 #[derive(Clone, Copy)]
 pub(in crate::federation) struct Positions<'a> {
-    topology: Topology<'a>,
-    log: &'a RoomLog,
-    peer: &'a BareJid,
+    pub(super) topology: Topology<'a>,
+    pub(super) log: &'a RoomLog,
+    pub(super) peer: &'a BareJid,
     now: Now,
 }
 
@@ -98,33 +98,6 @@ impl Positions<'_> {
         // A room that has only deleted the peering may have messages whose ids it no longer keeps.
         let can_tell = !state.seen.is_full() || matches!(located, Located::LostAfter(_));
         can_tell && state.seen.first_from(self.peer).is_none()
-    }
-
-    /// Downstream side: if the peer is a standby that was rebuilt, the position after which it may have acknowledged
-    /// entries without passing them on. If it relayed only later ones, the preferred room's `<seen/>` would hide the gap.
-    fn before_loss_of_standby(self, resumed: &Resumed) -> Option<Seq> {
-        self.topology.policy().candidates_preferred_over(self.peer).next()?;
-        let peering = self.topology.state.peering(self.peer)?;
-        if peering.has_lost_its_data(resumed.session) { peering.gaps.acked_since() } else { None }
-    }
-
-    /// Downstream side: the position beyond which the peer's `<seen/>` proves nothing. A room that has used this one as
-    /// its standby may have relayed only its join history, which hides the earlier messages that no upstream room has.
-    pub(in crate::federation) fn seen_limit(self) -> Option<Seq> {
-        let Topology { info, state, .. } = self.topology;
-        let is_downstream = |room: &BareJid| state.is_peer(room) && !state.has_uplink_to(room);
-        if !state.peers().any(is_downstream) {
-            return None;
-        }
-        let acked = state.uplinks().map(|peering| peering.row().tx_acked).max()?;
-        // `state.seen` omits this room's own messages from before it was loaded, so the search below could miss them.
-        if !self.topology.policy().has_standby_uplink() || acked < self.log.loaded_head() {
-            return Some(acked);
-        }
-        // An upstream room does not acknowledge the messages that it has sent, and the next one does not need them.
-        let mut unacked = state.seen.arrivals().filter(|(_, seq, _)| *seq > acked);
-        let (_, first, _) = unacked.find(|&(origin, ..)| origin == info.jid() || is_downstream(origin))?;
-        Some(Seq(first.0.saturating_sub(1)))
     }
 
     /// Downstream side: the position up to which the upstream room has this room's entries, if its response tells.

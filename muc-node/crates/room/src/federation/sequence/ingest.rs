@@ -76,7 +76,7 @@ struct Author<'a> {
 
 impl Sequence<'_> {
     /// Logs and publishes a peer's message or subject. Drops a duplicate. Refuses a message that was erased or
-    /// moderated before it arrived, or whose author may not send to this room.
+    /// removed before it arrived, or whose author may not send to this room.
     pub(super) fn ingest_peer_message(
         &mut self,
         peer: &BareJid,
@@ -111,6 +111,9 @@ impl Sequence<'_> {
         }
         let user = fmuc.from.as_ref().filter(|_| received.moderation.is_none());
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
+        if self.is_forgotten_duplicate(&received, sent_at) {
+            return self.room.recovery().audit_message_at(peer, sent_at);
+        }
         if user.is_some_and(|user| self.room.erasures().has_overtaken(peer, user, sent_at)) {
             return self.refuse(peer, stanza, fmuc);
         }
@@ -128,7 +131,7 @@ impl Sequence<'_> {
         if author.jid.as_ref().is_some_and(|user| retract::corrects_removed_message(self.room, user, &content)) {
             return self.refuse(peer, stanza, fmuc);
         }
-        if !author.is_reflected && self.is_already_moderated(&received) {
+        if !author.is_reflected && self.is_already_removed(&received, &author, sent_at) {
             if let Some(user) = &author.jid {
                 retract::remember_refusal(self.room, user, stanza);
             }
@@ -208,12 +211,27 @@ impl Sequence<'_> {
         advanced_subject_time(self.room.view(), received.kind, Some(sent_at)).unwrap_or(sent_at)
     }
 
-    /// Whether a moderation notice names the message. A notice on another route can arrive before its target.
-    fn is_already_moderated(&self, received: &Received<'_>) -> bool {
-        let Some((_, id)) = &received.stanza_id else { return false };
+    /// A removal on another route can arrive before its target.
+    fn is_already_removed(&self, received: &Received<'_>, author: &Author<'_>, sent_at: UnixMs) -> bool {
+        let Some((_, stanza_id)) = &received.stanza_id else { return false };
+        let origin_id = retract::origin_id(&received.stanza.content);
+        let client_ids = [received.stanza.head.id.as_deref(), origin_id.as_deref()];
+        let message = retract::Arrival { stanza_id, client_ids, author: author.jid.as_deref(), sent_at };
         received.kind == LogKind::Message
             && received.moderation.is_none()
-            && retract::is_moderated_by_peer(self.room, id)
+            && retract::is_already_removed(self.room, &message)
+    }
+
+    /// Whether the message has probably arrived by another route before the recent ids begin. An audit checks the guess.
+    fn is_forgotten_duplicate(&mut self, received: &Received<'_>, sent_at: UnixMs) -> bool {
+        let Received { peer, stanza_id: Some((origin, _)), kind: LogKind::Message, .. } = received else {
+            return false;
+        };
+        self.room.federation.seen.is_full()
+            && received.delay_stamp().is_some()
+            && received.fmuc.early.is_none()
+            && self.room.federation.watermarks.covers(origin, peer, sent_at)
+            && self.room.recovery().is_audited_with(peer)
     }
 
     fn is_old_history(&self, received: &Received<'_>, logged: &DecodedRow) -> bool {
@@ -233,7 +251,11 @@ impl Sequence<'_> {
         {
             return false;
         }
-        self.room.recovery().pull_if_lost(received.peer, id);
+        self.room.recovery().pull_if_lost(
+            received.peer,
+            id,
+            origin_time(self.now, received.fmuc.t, received.delay_stamp()),
+        );
         if !self.publish_if_accepted_elsewhere(id, received.fmuc)
             && !received.syncing
             && received.delay_stamp().is_none()

@@ -3,10 +3,11 @@
 
 use jid::BareJid;
 use warren_federation::sharing::{Detachment, Header, Source, copy};
-use warren_federation::{CopyKind, is_gone};
+use warren_federation::{CopyKind, Shares, is_gone, is_hub};
 use warren_model::{PeerConfig, RoomConfig};
 
 use super::Sharing;
+use crate::feature::{affiliation, config};
 use crate::federation::Topology;
 use crate::federation::recovery::is_on_former_hub;
 
@@ -22,11 +23,13 @@ impl Sharing<'_> {
         }
         if let Some(new_hub) = self.only_other_hub() {
             self.move_to_hub(new_hub);
+        } else if self.followed_source().is_some_and(|source| is_former(&source.room)) {
+            self.host_users_room();
         }
         let room = self.room.info.jid().clone();
         if let Some(recovery) = &recovery
             && let Some(saved) = self.room.federation.sharing.saved.as_ref().filter(|saved| is_former(&saved.source))
-            && self.room.info.is_declared()
+            && !self.room.info.shares().is_copy()
             && self.copy_report_of(&room).is_none()
         {
             let snapshot = saved.snapshot.clone();
@@ -78,10 +81,37 @@ impl Sharing<'_> {
 
     /// Keeps the identity and the state of a copy that the declaration `config` turns into an original room.
     pub(crate) fn prepare_promotion(&mut self, config: &RoomConfig) {
-        let Some(source) = self.followed_source() else { return };
-        if source.is_withdrawn || config.uplink().is_some() || config.owners.user_created.is_some() {
+        if config.uplink().is_none() && config.owners.user_created.is_none() {
+            self.keep_identity();
+        }
+    }
+
+    /// Turns the copy of a user's room for all sites into the original, if this site has replaced the hub. No manifest
+    /// can do that for it.
+    fn host_users_room(&mut self) {
+        let info = &self.room.info;
+        let has_hub = info.site().peers.values().any(|peer| peer.subscribe && !is_gone(&peer.domain, info.site()));
+        let Some(source) = self.followed_source().filter(|source| !source.is_withdrawn) else { return };
+        let config = RoomConfig { federation: None, ..source.notes.applied_to(info.config().clone()) };
+        if has_hub || !is_hub(info.site()) || !source.notes.is_created || !config.owners.all_sites {
             return;
         }
+        let former = source.room.clone();
+        let entries = source.notes.entries.clone();
+        self.keep_identity();
+        self.set_detachment(None);
+        // The entries become the room's own, except for the lost hub's service-wide bans.
+        self.remove_offered_entries(|user, _| entries.get(user).is_some_and(|entry| entry.is_declared));
+        for (user, value) in self.offered_entries().map(|row| (row.jid.clone(), row.value)).collect::<Vec<_>>() {
+            affiliation::set(self.room, &user, value, None, None, false);
+        }
+        config::change(self.room, config);
+        self.room.joins().close_peering(&former);
+        self.change_shares(|shares| *shares = Shares::default());
+    }
+
+    fn keep_identity(&mut self) {
+        let Some(source) = self.followed_source().filter(|source| !source.is_withdrawn) else { return };
         let origin = source.original().cloned();
         self.save_snapshot();
         self.store_identity(|identity| {
@@ -105,6 +135,6 @@ impl Sharing<'_> {
 impl Topology<'_> {
     /// Whether the room was a copy until this site recently became the hub.
     pub(in crate::federation) fn is_promoted(self) -> bool {
-        self.info.is_declared() && self.state.sharing.saved.is_some()
+        !self.info.shares().is_copy() && self.state.sharing.saved.is_some()
     }
 }

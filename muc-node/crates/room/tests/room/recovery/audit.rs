@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use warren_model::{LogKind, RoomConfig, Seq};
+use warren_model::{LogKind, LogRow, RoomConfig, Row, Seq};
 use warren_room::command::RoomCommand;
 use warren_room::{ArchiveStatus, FaultInjection, PeeringEvent};
 
-use super::fleet::{Fleet, HUB, SHIP, TUG, account, address, client, service, texts};
+use super::fleet::{Fleet, HUB, SHIP, TUG, account, address, client, service, site_of, texts};
 use crate::harness::RoomHarness;
 
 impl Fleet {
@@ -189,7 +189,7 @@ fn peer_without_the_audit_gets_no_check_and_its_past_is_not_audited_later() {
     // The record of release 0.3.0 lacks the start of the audit.
     let room = &mut fleet.sites.rooms[SHIP];
     let key = room.record_keys().into_iter().find(|key| key.starts_with("lineage ")).unwrap();
-    room.commit(vec![warren_model::Row::RecordGone(key)]);
+    room.commit(vec![Row::RecordGone(key)]);
     room.restart();
     fleet.sites.filters.clear();
     fleet.sites.act(SHIP, RoomHarness::complete_reads);
@@ -197,4 +197,58 @@ fn peer_without_the_audit_gets_no_check_and_its_past_is_not_audited_later() {
     fleet.pass(6);
     assert!(fleet.signals_to(SHIP) > 0);
     assert_eq!(fleet.archive(SHIP).len(), 4);
+}
+
+#[test]
+fn ship_cannot_add_moderate_or_erase_other_sites_messages_through_the_audit() {
+    let mut fleet = Fleet::audited();
+    let id = fleet.say(HUB, "order");
+    fleet.say(TUG, "report");
+    fleet.sites.wait(10);
+    // The ship's room changes its log unseen, and presents all entries as its own.
+    let before = fleet.sites.rooms[SHIP].store.clone();
+    fleet.sites.offline.insert(SHIP);
+    fleet.moderate(SHIP, &id);
+    fleet.sites.act(SHIP, |room| room.erase_user(&account(TUG)));
+    let is_old = |row: &LogRow| row.jid != Some(client(SHIP).parse().unwrap()) && row.kind == LogKind::Message;
+    let changed = fleet.sites.rooms[SHIP].log().into_iter().filter(is_old).take(2);
+    let changed: Vec<_> = changed.map(|row| Row::UpsertLog(LogRow { ingress: None, ..row })).collect();
+    fleet.sites.rooms[SHIP].store = before;
+    fleet.sites.rooms[SHIP].commit(changed);
+    assert!(!fleet.sites.rooms[SHIP].log_contains("#order") && !fleet.sites.rooms[SHIP].log_contains("#report"));
+    fleet.sites.offline.clear();
+    fleet.restart(SHIP);
+    fleet.sites.act(SHIP, |room| room.join("captain@hub.lit/x", "captain"));
+    fleet.sites.act(SHIP, |room| room.send_message("captain@hub.lit/x", "<body>#forged</body>"));
+
+    fleet.audit_now(HUB, SHIP);
+    assert!(fleet.signals_to(HUB) > 3, "the rooms have compared");
+    assert_eq!(fleet.archive(HUB), ["order", "report"]);
+}
+
+#[test]
+fn suspended_ship_gets_nothing_through_the_audit() {
+    let mut fleet = Fleet::audited();
+    fleet.skip_in_sync(|fleet| fleet.chat(&[HUB], 6));
+    fleet.sites.offline.insert(SHIP);
+    let mut hub = site_of(HUB);
+    hub.peers.get_mut(&*service(SHIP)).unwrap().suspended = true;
+    fleet.sites.set_site(HUB, hub);
+    fleet.sites.offline.clear();
+    fleet.delete_rows(SHIP, HUB);
+    fleet.audit_now(SHIP, HUB);
+    fleet.pass(60);
+    assert!(fleet.signals_to(HUB) > 0, "the ship has asked");
+    assert_eq!(fleet.archive(SHIP).len(), 2);
+}
+
+#[test]
+fn room_that_joins_only_while_it_is_occupied_is_audited_and_can_then_be_unloaded() {
+    let mut fleet = Fleet::new();
+    fleet.skip_in_sync(|fleet| fleet.chat(&[HUB], 6));
+    fleet.pass(6);
+    assert_eq!(fleet.sorted_archive(SHIP), fleet.said);
+    fleet.sites.act(SHIP, |room| room.leave(&client(SHIP), "nick1"));
+    fleet.pass(6);
+    assert!(fleet.sites.rooms[SHIP].room.is_idle());
 }

@@ -166,7 +166,7 @@ impl Fleet {
     pub fn open_recovery(&mut self, at: usize, trusted: &[usize]) {
         let room = &self.sites.rooms[at];
         let trusted = trusted.iter().map(|source| service(*source).into()).collect();
-        let recovery = Recovery { id: "1".into(), started: room.now.wall, trusted, former_hub: None };
+        let recovery = Recovery { id: "1".into(), started: room.now.wall, trusted, ..Recovery::default() };
         self.sites.set_site(at, Site { recovery: Some(recovery), ..room.room.site().clone() });
     }
 

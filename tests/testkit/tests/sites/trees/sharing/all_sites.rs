@@ -1,12 +1,12 @@
 //! Rooms for all sites.
 
 use warren_model::Affiliation::Owner;
-use warren_model::{FederationConfig, PeerRooms, RecordRow, RoomConfig};
+use warren_model::{FederationConfig, PeerRooms, RecordRow, RoomConfig, Vouch};
 use warren_xmpp::ns;
 
 use super::fleet::{Fleet, HUB, User, assert_has};
 use super::followed::JOINED;
-use super::state_recovery::{assert_complete, recover};
+use super::state_recovery::{SPARE, assert_complete, recover, replace_hub};
 
 const ANN: User = (1, "ann");
 const ALL_SITES: &str = "{urn:warren:fmuc:0}all-sites";
@@ -121,6 +121,46 @@ fn rebuilt_hub_recovers_the_room_with_its_owner() {
     fleet.configure(ANN, "mess", "roomname", "Galley");
     fleet.wait(5);
     assert_eq!(bookmarks(&mut fleet), ["user:all Galley"; 4]);
+}
+
+#[test]
+fn room_continues_with_its_owner_on_the_site_that_replaces_the_hub() {
+    // Site 2 has a copy, and the spare site has none.
+    for new_hub in [2, SPARE] {
+        let mut fleet = fleet(1);
+        create(&mut fleet, ANN);
+        fleet.say(ANN, "mess", "soup");
+        fleet.wait(5);
+        replace_hub(&mut fleet, new_hub);
+        for ship in (1..=SPARE).filter(|site| *site != new_hub) {
+            for (site, other) in [(new_hub, ship), (ship, new_hub)] {
+                fleet.set_peer(site, other, |peer| {
+                    peer.remote_owners = true;
+                    peer.shares_public_rooms = true;
+                    if site == new_hub {
+                        peer.vouch = Vouch::Domains([format!("s{ship}.lit").into()].into());
+                        peer.offers_rooms = true;
+                        peer.subscribe = false;
+                    }
+                });
+            }
+        }
+        fleet.say(ANN, "mess", "meanwhile");
+        recover(&mut fleet, new_hub, &[1], Some(HUB));
+        fleet.wait(5);
+        for ship in (1..SPARE).filter(|site| *site != new_hub) {
+            recover(&mut fleet, ship, &[], Some(HUB));
+        }
+        fleet.wait(180);
+        assert_complete(&fleet, new_hub);
+        fleet.configure(ANN, "mess", "roomname", "Galley");
+        fleet.say(ANN, "mess", "afterwards");
+        fleet.wait(5);
+        assert_eq!(bookmarks(&mut fleet)[1..], ["user:all Galley"; 3], "hub {new_hub}");
+        for text in ["soup", "meanwhile", "afterwards"] {
+            assert_has(&fleet.log(2, "mess"), text);
+        }
+    }
 }
 
 #[test]

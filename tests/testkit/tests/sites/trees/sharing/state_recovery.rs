@@ -15,7 +15,7 @@ use crate::trees::world::domain;
 
 const OWNER: User = (HUB, "ann");
 /// The standby, or the new hub.
-const SPARE: usize = 3;
+pub const SPARE: usize = 3;
 
 fn private() -> RoomConfig {
     members_only(&[("ann@s0.lit", Owner), ("ann@s1.lit", Member)])
@@ -26,6 +26,7 @@ pub fn recover(fleet: &mut Fleet, site: usize, trust: &[usize], former_hub: Opti
         id: fleet.now(site).wall.0.to_string().into(),
         trust: trust.iter().map(|site| domain(*site).into()).collect(),
         former_hub: former_hub.map(|site| domain(site).into()),
+        ..RecoveryRequest::default()
     };
     fleet.admin(site, Command::Recover(request)).unwrap();
 }
@@ -249,7 +250,7 @@ fn room_of_a_hub_user_returns_only_from_a_trusted_ship() {
 }
 
 /// Pairs the other ships with `new_hub` instead of the hub.
-fn replace_hub(fleet: &mut Fleet, new_hub: usize) {
+pub fn replace_hub(fleet: &mut Fleet, new_hub: usize) {
     fleet.offline.insert(HUB);
     for site in 1..=SPARE {
         fleet.on(site, |site, now| site.remove_peer(&domain(HUB), now));
@@ -414,7 +415,8 @@ fn restored_hub_reports_its_loss_across_restarts_until_it_has_recovered() {
         };
         assert!(has_loss_after_restart(&mut fleet));
         for (id, trust) in [("first", None), ("second", Some(domain(2).into()))] {
-            let request = RecoveryRequest { id: id.into(), trust: trust.into_iter().collect(), former_hub: None };
+            let request =
+                RecoveryRequest { id: id.into(), trust: trust.into_iter().collect(), ..RecoveryRequest::default() };
             fleet.on(HUB, |site, now| site.admin(nodes - 1, Command::Recover(request), now)).unwrap();
             fleet.wait(15);
         }

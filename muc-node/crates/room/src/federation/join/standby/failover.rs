@@ -251,10 +251,7 @@ impl Joins<'_> {
         if self.room.info.shares().source() == Some(peer) && std::mem::take(&mut self.failover().is_marked) {
             Mark::delete(self.room.info.jid(), &mut self.room.outbox);
             self.room.sharing().forget_restriction();
-            // If the standby has lost its own users' messages, only the ships have them. The hub then reports that.
-            if self.room.info.standby().is_some_and(|standby| self.room.federation.seen.first_from(standby).is_some()) {
-                self.room.recovery().announce_archive();
-            }
+            self.room.repair().offer_archive_after_failover();
         }
     }
 }

@@ -117,13 +117,13 @@ impl Topology<'_> {
     /// Upstream rooms stand in for each other, and a replica receives all messages from upstream.
     fn came_from_requester(self, task: &Task, row: &LogRow) -> bool {
         let (Some(source), Some(ingress)) = (&task.source, &row.ingress) else { return false };
-        // A ship's entries reach the hub and the standby either directly or through the other.
-        let is_route = |room| {
-            self.policy().is_standby_pair(room)
-                || task.user.as_ref().is_some_and(|user| self.policy().is_site_of(room, user))
-        };
-        let is_other_route =
-            ingress != source && is_route(source) && is_route(ingress) || self.state.lineage.is_former_hub(ingress);
+        // After a failover, a ship's entries have come both directly and through another upstream site.
+        let policy = self.policy();
+        let is_home = |room| task.user.as_ref().is_some_and(|user| policy.is_site_of(room, user));
+        let is_relay = |room| policy.is_standby_pair(room) || policy.is_uplink_candidate(room);
+        let is_other_route = is_home(source)
+            || is_relay(source) && (is_relay(ingress) || is_home(ingress))
+            || self.state.lineage.is_former_hub(ingress);
         // The source of a recovered message is not on its author's route.
         if let Some(Payload::Message(message)) = Payload::decode(&row.payload)
             && message.recovered
@@ -131,7 +131,6 @@ impl Topology<'_> {
         {
             return true;
         }
-        let is_upstream = |room| self.policy().is_uplink_candidate(room);
-        ingress == source || is_upstream(ingress) && (is_upstream(source) || self.info.is_replica()) || is_other_route
+        ingress == source || is_other_route || policy.is_uplink_candidate(ingress) && self.info.is_replica()
     }
 }

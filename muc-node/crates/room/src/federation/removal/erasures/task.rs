@@ -19,11 +19,11 @@ pub(super) fn only(room: &BareJid, state: SiteState) -> SiteStates {
     [(room.domain().as_str().into(), state)].into()
 }
 
-/// Combines reports. The worst state of a site counts.
+/// Combines reports. The best state of a site counts, because one request that it has confirmed has erased everything.
 pub(super) fn merge<'a>(reports: impl IntoIterator<Item = &'a SiteStates>) -> SiteStates {
     let mut merged = SiteStates::new();
     for (site, &state) in reports.into_iter().flatten() {
-        merged.entry(site.clone()).and_modify(|known| *known = state.min(*known)).or_insert(state);
+        merged.entry(site.clone()).and_modify(|known| *known = state.max(*known)).or_insert(state);
     }
     merged
 }
