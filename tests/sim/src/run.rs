@@ -44,6 +44,8 @@ pub struct Outcome {
     pub excuses: Excuses,
     /// Number of files that have reached another site, counted once for each site.
     pub file_copies: usize,
+    /// Number of messages that the audit has repaired in a swarm run without a loss.
+    pub repaired: u64,
     /// Occurrences of each fault at each step.
     pub fault_counts: FaultCounts,
     /// Occurrences of each user action.
@@ -94,6 +96,7 @@ pub fn run_plan(plan: Plan, injection: Option<FaultInjection>, verbose: bool) ->
         overtakings: findings.overtakings,
         excuses: findings.excuses,
         file_copies: world.file_copies,
+        repaired: world.repaired,
         cuts: world.cuts(),
         direct: world.history.direct.counts,
         hash: world.trace.hash(),

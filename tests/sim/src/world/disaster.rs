@@ -49,9 +49,9 @@ impl World {
         if let Some(first) = swarm.store_losses.iter().map(|loss| loss.at).min() {
             self.history.has_administrators = true;
             schedule(first, Disaster::Status);
-            for after in [120, 240] {
-                schedule(self.plan.final_phase_start() + after * SEC, Disaster::PeerCheck);
-            }
+        }
+        for after in [120, 240] {
+            schedule(self.plan.final_phase_start() + after * SEC, Disaster::PeerCheck);
         }
         if let Some(clock) = &swarm.wrong_clock {
             schedule(clock.period.start, Disaster::ClockJump(clock.site, clock.offset_ms));

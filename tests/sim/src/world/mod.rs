@@ -125,6 +125,8 @@ pub struct World {
     files: Files,
     /// Number of files that have reached another site, counted once for each site.
     pub file_copies: usize,
+    /// Number of messages that the audit has repaired in a swarm run without a loss.
+    pub repaired: u64,
     /// The record for the checker.
     pub history: History,
     arrivals: u64,
@@ -176,6 +178,7 @@ impl World {
             status: StatusProbe::new(&plan),
             files: Files::new(&plan),
             file_copies: 0,
+            repaired: 0,
             history: History {
                 tree: plan.tree.clone(),
                 shared: plan.shared_rooms().iter().cloned().map(SharedRoom::new).collect(),
@@ -228,6 +231,7 @@ impl World {
         if self.history.errors.is_empty() {
             self.check_configuration();
             self.check_final_delivery_status();
+            self.check_final_audits();
             self.check_final_files();
             self.check_final_owners();
             self.check_final_reports();

@@ -76,8 +76,7 @@ impl World {
             let is_waiting = if records.is_empty() { has_plan } else { records.iter().any(|it| it.ended.is_none()) };
             // An administrator without a plan reads the status only after the faults.
             let is_absent = self.faults_enabled && self.plan.fleet().is_none();
-            let is_replica = site == 1 && self.plan.replica.is_some();
-            if !is_waiting && !is_absent && !is_replica && records.len() < MAX_RECOVERIES {
+            if !is_waiting && !is_absent && records.len() < MAX_RECOVERIES {
                 self.recover_if_needed(site, &format!("status-{}", records.len()));
             }
         }
@@ -107,6 +106,23 @@ impl World {
         }
         for (pid, command) in commands {
             self.schedule_in(MS, Event::Input(pid, Box::new(Input::Admin { call: self.events, command })));
+        }
+    }
+
+    /// Without a loss, no site may ask for a recovery. Without a failover either, the audit must have found nothing,
+    /// because it would hide a bug in the sequence.
+    pub(super) fn check_final_audits(&mut self) {
+        let Some(swarm) = self.plan.swarm.as_ref().filter(|swarm| swarm.store_losses.is_empty()) else { return };
+        let has_standby = swarm.standby_link().is_some() || swarm.fleet.as_ref().is_some_and(|it| it.standby.is_some());
+        let processes = self.sites.iter().flat_map(|site| &site.nodes).filter_map(|slot| slot.process.as_ref());
+        for peering in processes.flat_map(|process| process.node.peerings()) {
+            let status = peering.archive;
+            self.repaired += status.repaired;
+            if status.missing > 0 || status.withheld_at.is_some() || status.repaired > 0 && !has_standby {
+                self.history
+                    .errors
+                    .push(format!("{} differs from {} without a loss: {status:?}", peering.room, peering.peer));
+            }
         }
     }
 

@@ -154,14 +154,18 @@ fn detects_file_that_stays_incomplete() {
 /// Asserts that a swarm seed violates `rule` with the bug `injection`, and passes without it. Runs only the seeds that
 /// draw a room for which `is_suitable` holds.
 fn assert_detected_by_swarm(injection: FaultInjection, rule: &str, is_suitable: impl Fn(&Swarm, &RoomPlan) -> bool) {
-    let has_suitable_room =
-        |plan: &Plan| plan.swarm.as_ref().is_some_and(|swarm| swarm.rooms.iter().any(|room| is_suitable(swarm, room)));
     let is_detected = |plan: Plan| {
         run_plan(plan.clone(), Some(injection), false).violations.iter().any(|violation| violation.rule == rule)
             && run_plan(plan, None, false).violations.is_empty()
     };
-    let mut plans = (0..10 * MAX_SEEDS).map(Plan::swarm_of_tree).filter(has_suitable_room).take(40);
-    assert!(plans.any(is_detected), "{} was not detected", injection.name());
+    assert!(swarms_with_room(is_suitable).any(is_detected), "{} was not detected", injection.name());
+}
+
+fn swarms_with_room(is_suitable: impl Fn(&Swarm, &RoomPlan) -> bool) -> impl Iterator<Item = Plan> {
+    let has_suitable_room = move |plan: &Plan| {
+        plan.swarm.as_ref().is_some_and(|swarm| swarm.rooms.iter().any(|room| is_suitable(swarm, room)))
+    };
+    (0..10 * MAX_SEEDS).map(Plan::swarm_of_tree).filter(has_suitable_room).take(40)
 }
 
 #[test]
@@ -229,12 +233,17 @@ fn detects_deletion_without_a_decision() {
 }
 
 #[test]
-fn detects_gap_after_a_failover() {
-    assert_detected_by_swarm(FaultInjection::FailoverSkipsBacklog, "gap neither filled nor reported", |swarm, room| {
+fn audit_repairs_gap_after_a_failover() {
+    let mut plans = swarms_with_room(|swarm, room| {
         let is_cut = |sites| swarm.partitions.iter().any(|partition| partition.sites == sites);
         let is_isolated = |[ship, standby]: [usize; 2]| is_cut([ship, room.source]) && is_cut([ship, standby]);
         room.standby_link().is_some_and(is_isolated) && swarm.store_losses.is_empty()
     });
+    let is_repaired = |plan: Plan| {
+        let faulty = run_plan(plan.clone(), Some(FaultInjection::FailoverSkipsBacklog), false);
+        faulty.violations.is_empty() && faulty.repaired > 0 && run_plan(plan, None, false).repaired == 0
+    };
+    assert!(plans.any(is_repaired));
 }
 
 #[test]

@@ -289,6 +289,8 @@ fn swarm_seeds_with_people_pass() {
         (1_799_300_154, "a rebuilt relay regains a message from an upstream room that has given up on its file"),
         (1_799_300_203, "a duplicate of a join arrives after the listing of its user has ended"),
         (1_799_400_256, "a relay loses a copy's messages that it has acknowledged, but not passed on"),
+        (1_798_900_000_133, "the ships have messages from the standby that the hub has refused"),
+        (1_798_900_000_139, "a rebuilt site restarts before its first sync"),
     ] {
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
         assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");

@@ -112,7 +112,7 @@ fn node(fleet: &Fleet, site: usize) -> &Node {
     fleet.network.sites[site].nodes().next().unwrap()
 }
 
-/// The problems `RecoveryNeeded`, `RecoveryIncomplete` and `HistoryWithheld`, and the step of the manual that follows a rebuild.
+/// The problems `RecoveryNeeded`, `RecoveryIncomplete` and `HistoryWithheld`, and what a paired site reports after a rebuild.
 fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
     let node = node(fleet, site);
     // No remedy is left for a file that a trusted source lacks.
@@ -120,7 +120,7 @@ fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
         |it: &SourceProgress| it.untrusted > 0 || it.failed_rooms > 0 || it.lost_files > 0 && !it.is_trusted;
     let record = node.recovery().filter(|record| record.ended.is_some() && !record.is_accepted);
     let is_incomplete = record.is_some_and(|record| record.sources.values().any(has_remedy));
-    fleet.rebuilt.contains(&site)
+    fleet.shape != Shape::Candidates && fleet.rebuilt.contains(&site)
         || node.has_detected_loss()
         || node.lacks_messages()
         || is_incomplete

@@ -88,3 +88,8 @@ fn hub_and_ship_that_are_rebuilt_together_get_everything_in_either_order() {
         check(Star, &[&losses[..], &[Recover(first), Wait(60_000), Recover(second)]].concat());
     }
 }
+
+#[test]
+fn rebuilt_site_that_restarts_before_its_first_sync_learns_of_its_loss() {
+    check(Candidates, &[Say(2, 0), Wait(9000), Isolate(2), Rebuild(2), Wait(9000), Restart(2)]);
+}

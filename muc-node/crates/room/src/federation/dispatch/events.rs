@@ -110,6 +110,9 @@ impl Federation<'_> {
         self.room.sharing().maintain_sharing();
         self.room.joins().maintain_standby();
         self.room.removal().continue_erasures();
+        if self.room.federation.has_peers() {
+            self.room.federation.lineage.on_peering(&self.room.info, &mut self.room.outbox);
+        }
         self.room.recovery().continue_recovery();
         self.room.sequence().forget_early_arrivals();
         self.room.files().continue_transfers();

@@ -79,11 +79,11 @@ impl Recovery<'_> {
                         }
                     }
                 }
-                Err(Omission::Untrusted) if entry.state == State::Intact => pull.count_missing(key, session),
+                Err(Omission::Untrusted) if entry.state == State::Intact => self.count_missing(pull, session, key),
                 Err(Omission::Invalid) if pull.is_called() => {
                     pull.fail("some of its messages are malformed, or too large for this site");
                 }
-                Err(Omission::Invalid) => pull.count_missing(key, session),
+                Err(Omission::Invalid) => self.count_missing(pull, session, key),
                 Err(Omission::Unwanted | Omission::Untrusted) => {}
             }
         }

@@ -12,7 +12,7 @@ use warren_model::{LogRow, PeeringState, RecordRow, Seq, UnixMs};
 
 use super::holes::Holes;
 use super::tally::{Scan, Side};
-use super::{Pull, Recoveries, Recovery};
+use super::{Pull, Recoveries, Recovery, Session};
 use crate::command::Impact;
 use crate::federation::{FederationState, Peering, SyncStart};
 use crate::io::Effect;
@@ -173,6 +173,13 @@ impl Recovery<'_> {
         }
     }
 
+    /// Called when `peer` is deleted on purpose. A later room at its address has lost nothing.
+    pub(in crate::federation) fn end_audit(&mut self, peer: &BareJid) {
+        if self.audits().peers.remove(peer).is_some() {
+            Ledger::delete(peer, &mut self.room.outbox);
+        }
+    }
+
     pub(in crate::federation) fn schedule_audit(&mut self, peer: &BareJid, sync: SyncStart) {
         if !self.is_audited_with(peer) {
             return;
@@ -246,6 +253,17 @@ impl Recovery<'_> {
                 audit.ledger.refusals.insert(point);
                 audit.ledger.save(peer, &mut this.room.outbox);
             });
+            self.stop_missing(point.1);
+        }
+    }
+
+    /// Counts an entry that the source has, but may not supply. One that the room has refused on another route is
+    /// not missing: after a failover, the other sites may have it from the standby.
+    pub(super) fn count_missing(&self, pull: &mut Pull, session: &mut Session, key: Key) {
+        let mut audits = self.room.peer_features.recoveries.audits.peers.values();
+        let is_reported = pull.is_called();
+        if is_reported || !audits.any(|audit| audit.ledger.refusals.has_key(key)) {
+            session.has_found_missing |= pull.missing.insert(key, is_reported) && !is_reported;
         }
     }
 

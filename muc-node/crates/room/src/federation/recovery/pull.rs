@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::archive::{Allowance, Key, Missing, Range, Signal, key_of};
+use warren_federation::archive::{Allowance, Key, Missing, Range, Signal};
 use warren_federation::{Record, Site, Version};
 use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
@@ -111,12 +111,6 @@ impl Pull {
         self.is_outdated |= self.session.as_ref().is_some_and(|session| !session.is_audit);
     }
 
-    /// Counts an entry that the source has, but may not supply.
-    pub(super) fn count_missing(&mut self, key: Key, session: &mut Session) {
-        let is_reported = self.is_called();
-        session.has_found_missing |= self.missing.insert(key, is_reported) && !is_reported;
-    }
-
     /// Records why the recovery from this source is incomplete.
     pub(super) fn fail(&mut self, cause: &str) {
         if let Some(report) = self.report.as_mut().filter(|report| !report.has_messages) {
@@ -194,9 +188,7 @@ impl Recovery<'_> {
             pull.missing = Missing::default();
             pull.want(Range::ALL);
             pull.save(&call.source, &mut self.room.outbox);
-            for site in &recovery.released {
-                self.room.federation.lineage.release(site);
-            }
+            self.room.federation.lineage.on_recovery(&recovery.released);
             self.room.federation.lineage.save_changes(&self.room.info, &mut self.room.outbox);
             self.room.joins().invite_forgotten_peer(&call.source);
         }
@@ -357,10 +349,9 @@ impl Recovery<'_> {
                 || !others.any(|(other, pull)| pull.is_called() && self.is_trusted_source(other)))
     }
 
-    /// Called when a peer's message with this id has been logged in sequence.
-    pub(in crate::federation) fn on_sequenced_arrival(&mut self, id: &str, by: &BareJid) {
+    /// Called when the room has logged or refused a peer's message in sequence.
+    pub(in crate::federation) fn stop_missing(&mut self, arrived: Key) {
         if self.recoveries().pulls.values().any(|pull| pull.missing.count() > 0) {
-            let arrived = key_of(id, by);
             self.forget_missing(|_, key| key == arrived);
         }
     }

@@ -214,7 +214,7 @@ impl Recovery<'_> {
                     let is_refused = local.is_none() && !pull.is_called() && self.has_refused_key(source, key);
                     if is_relayed && skips_relayed {
                         if local.is_none() && state == State::Intact {
-                            pull.count_missing(key, session);
+                            self.count_missing(pull, session, key);
                         }
                     } else if local < Some(state) && !is_refused {
                         session.keys.push_back(key);

@@ -82,6 +82,9 @@ pub(in crate::federation) struct Lineage {
     earlier: BTreeMap<Box<str>, Vec<PastAdmission>>,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     doubts: BTreeMap<Box<str>, Doubt>,
+    /// An administrator's recovery has included this room. A copy that was deleted on purpose also forgets admissions.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    was_recovered: bool,
     /// The hubs of this site that have taken part, each with whether it has stopped being a peer.
     #[serde(default)]
     hubs: BTreeMap<Box<str>, bool>,
@@ -184,7 +187,7 @@ impl Lineage {
 
     /// Records that the room withholds recovered messages from a site only because neither knows its admission.
     pub(in crate::federation) fn withhold(&mut self, site: &str, now: UnixMs) {
-        if !self.doubts.contains_key(site) || self.is_unproven(site) {
+        if self.was_recovered && (!self.doubts.contains_key(site) || self.is_unproven(site)) {
             self.doubts.insert(site.into(), Doubt::Withheld(now));
             self.has_changed = true;
         }
@@ -208,11 +211,14 @@ impl Lineage {
         }
     }
 
-    /// Records the administrator's decision that a site may have the messages for which the room has no admission.
-    pub(in crate::federation) fn release(&mut self, site: &str) {
-        if self.admissions.contains_key(site) {
-            self.has_changed |= self.doubts.insert(site.into(), Doubt::Released) != Some(Doubt::Released);
+    /// Records the administrator's decision that the sites `released` may have the messages for which the room has no
+    /// admission.
+    pub(in crate::federation) fn on_recovery(&mut self, released: &BTreeSet<Box<str>>) {
+        for site in released.iter().filter(|site| self.admissions.contains_key(*site)) {
+            self.doubts.insert(site.clone(), Doubt::Released);
         }
+        self.was_recovered = true;
+        self.has_changed = true;
     }
 
     pub(in crate::federation) fn is_released(&self, site: &str) -> bool {
@@ -303,6 +309,14 @@ impl Lineage {
         if self.audit_start.is_none() && (has_peers || !self.epochs.is_empty()) {
             self.audit_start = Some(AuditStart { after: log.head(), time: now.max(log.last_at()) });
             self.has_changed = true;
+        }
+    }
+
+    /// Stores the record along with the first peering. A reload would otherwise take that for an earlier release's.
+    pub(in crate::federation) fn on_peering(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
+        if self.audit_start.is_none() {
+            self.has_changed = true;
+            self.save_changes(info, outbox);
         }
     }
 

@@ -173,7 +173,7 @@ impl Sequence<'_> {
         self.attach_files(&logged, &content, &file_source);
         self.room.status().record_arrival(&logged);
         if let (Some(origin), Some(id)) = (origin, id) {
-            self.room.recovery().on_sequenced_arrival(&id, &origin);
+            self.room.recovery().stop_missing(key_of(&id, &origin));
             self.remember_id(&received, FmucKeyRow { origin, id, digest, seq: logged.row.seq, at: logged.row.at });
         }
         self.withdraw_retracted(&content);
