@@ -68,6 +68,9 @@ pub enum Request {
         /// The sender's retention keeps only this many messages, so the source leaves out its older ones.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         keep: Option<u32>,
+        /// The sender has lost data, so it may have its proofs only from the receiver.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        lost: bool,
     },
     Fetch(Vec<Key>),
     /// Asks a hub or its standby since when each site may read the room.

@@ -150,7 +150,7 @@ impl Recovery<'_> {
 
     /// A rebuilt room does not know when it first admitted a site. Unless the standby has supplied that time, the
     /// room infers it from the site's oldest message. If the site has lost that too, the administrator decides.
-    pub(super) fn accept_archive_proofs(&mut self, peer: &BareJid, proofs: &[u64]) {
+    pub(super) fn accept_archive_proofs(&mut self, peer: &BareJid, proofs: &[u64], has_lost_data: bool) {
         let Some(admission) = self.room.federation.lineage.admission(peer).filter(|it| !it.is_confirmed) else {
             return;
         };
@@ -165,7 +165,8 @@ impl Recovery<'_> {
             self.room.federation.lineage.readmit(peer.domain().as_str(), earlier);
             self.room.federation.lineage.backdate(peer.domain().as_str(), time);
         }
-        let lacks_proof = admission.history.is_some() && proven.is_none() && self.has_only_new_messages(proofs);
+        let lacks_proof =
+            admission.history.is_some() && (proven.is_none() || has_lost_data) && self.has_only_new_messages(proofs);
         self.review_doubt(peer, lacks_proof.then_some(admission.head));
         self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
     }

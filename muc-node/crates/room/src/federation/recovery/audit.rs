@@ -253,16 +253,19 @@ impl Recovery<'_> {
                 audit.ledger.refusals.insert(point);
                 audit.ledger.save(peer, &mut this.room.outbox);
             });
-            self.stop_missing(point.1);
+            if self.topology().is_relaying_source(peer) {
+                self.stop_missing(point.1);
+            }
         }
     }
 
-    /// Counts an entry that the source has, but may not supply. One that the room has refused on another route is
-    /// not missing: after a failover, the other sites may have it from the standby.
+    /// Counts an entry that the source has, but may not supply. One that the room has refused from a relay, such as
+    /// the standby, is not missing. A refusal from another peer may only mean that the peer could not vouch for it.
     pub(super) fn count_missing(&self, pull: &mut Pull, session: &mut Session, key: Key) {
-        let mut audits = self.room.peer_features.recoveries.audits.peers.values();
+        let audits = self.room.peer_features.recoveries.audits.peers.iter();
+        let mut refusing = audits.filter(|(_, audit)| audit.ledger.refusals.has_key(key));
         let is_reported = pull.is_called();
-        if is_reported || !audits.any(|audit| audit.ledger.refusals.has_key(key)) {
+        if is_reported || !refusing.any(|(peer, _)| self.topology().is_relaying_source(peer)) {
             session.has_found_missing |= pull.missing.insert(key, is_reported) && !is_reported;
         }
     }

@@ -103,7 +103,7 @@ impl Recovery<'_> {
             }
             Request::Admissions => Some(Response::Equal),
             _ if !self.prepare_index() => None,
-            Request::Compare { range, digest, count, proofs, audit, keep, .. } => {
+            Request::Compare { range, digest, count, proofs, audit, keep, lost, .. } => {
                 let recoveries = &mut self.room.peer_features.recoveries;
                 let limiter = recoveries.comparisons.entry(peer.domain().as_str().into()).or_default();
                 let ready_at = limiter.ready_at(COMPARISON_RATE);
@@ -116,7 +116,7 @@ impl Recovery<'_> {
                 let scanned = if proofs.is_some() { total } else { recoveries.index.range(*range).count() };
                 limiter.charge(scanned + keep.unwrap_or(0), COMPARISON_RATE, self.now.mono);
                 if let Some(proofs) = proofs {
-                    self.accept_archive_proofs(peer, proofs);
+                    self.accept_archive_proofs(peer, proofs, *lost);
                 }
                 let readable = self.readable_by(peer);
                 let is_upstream = self.policy().is_uplink_candidate(peer);

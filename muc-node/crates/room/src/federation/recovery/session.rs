@@ -162,7 +162,8 @@ impl Recovery<'_> {
         // The range of an ordinary audit is recent in any case.
         let may_be_old = !audit || session.range == Range::ALL;
         let keep = self.room.info.config().retention.max_messages.filter(|_| may_be_old);
-        Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit, keep })
+        let lost = proofs.is_some() && self.room.federation.lineage.was_recovered();
+        Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit, keep, lost })
     }
 
     /// The time of the oldest message that this room's retention would have kept.

@@ -221,6 +221,10 @@ impl Lineage {
         self.has_changed = true;
     }
 
+    pub(in crate::federation) fn was_recovered(&self) -> bool {
+        self.was_recovered
+    }
+
     pub(in crate::federation) fn is_released(&self, site: &str) -> bool {
         self.doubts.get(site) == Some(&Doubt::Released)
     }
