@@ -365,7 +365,10 @@ pub(super) fn tombstones_expire_and_are_bounded(store: &mut dyn Backend) {
     let copies = (0..=Tombstone::MAX_COPIES_PER_SHARD as u64).map(copy);
     let next_week = START.plus(Tombstone::LIFETIME * 7);
     let others = (0..100).map(|n| Tombstone { destroyed_at: next_week, ..tombstone(n, Some(n)) });
-    commit(store, lane, &[work(1, copies.chain(others).map(Row::Tombstone).collect())]);
+    // Each row prunes its shard, so one transaction for all of them could exceed the store's timeout.
+    for rows in copies.chain(others).map(Row::Tombstone).collect::<Vec<_>>().chunks(25) {
+        commit(store, lane, &[work(1, rows.to_vec())]);
+    }
     let is_kept = |store: &mut dyn Backend, n| {
         let found = store.read(&Query::Room { jid: copy(n).jid, limits: ALL });
         matches!(found, Ok(QueryResult::Room { tombstone: Some(_), .. }))
