@@ -147,7 +147,8 @@ async fn hub_is_rebuilt_after_a_rotation_and_a_ship_reconnects_its_members_only_
     ship.start().await;
     ship.wait_for_finding("status", "CopyDetached").await;
     let status = hub.wait_for_finding("status", "JoinRefused").await;
-    assert!(status.contains("RecoveryNeeded") && !status.contains("correct the FederationPeer"), "{status}");
+    let words = status.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(words.contains("so run `recover` first") && !words.contains("correct the FederationPeer"), "{status}");
     drop(ship.say("detached").await);
     follow(hub, RECOVER).await;
     ship.wait_for_finding("peers", "Joined").await;
