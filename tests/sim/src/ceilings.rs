@@ -15,7 +15,7 @@ const MAX_LATE_DELIVERIES_PER_THOUSAND: u64 = 5;
 pub enum Excuse {
     /// A replica and its primary room lack each other's messages after a loss, because they have no audit.
     Replica,
-    /// A shared room was lost with its source, and nobody has recovered it.
+    /// A shared room was lost with the store of its source site, and no recovery has restored it.
     SourceLost,
     /// The subjects differ after a loss. The audit does not cover them.
     SubjectAfterLoss,

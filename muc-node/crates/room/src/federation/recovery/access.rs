@@ -127,7 +127,7 @@ impl Recovery<'_> {
         readable
     }
 
-    /// A room that hides its past shows a site only what was said while that site was joined.
+    /// The admission of `peer`. A room without an archive or join history ignores it, unless the peer stays joined.
     fn effective_admission(&self, peer: &BareJid) -> Option<Admission> {
         let config = self.room.info.config();
         let state = &self.room.federation;
