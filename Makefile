@@ -28,7 +28,7 @@ SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
 .PHONY: sim-narrow release-build run-build sim-build fuzz-build bench-build sites-bench-build test-run
-.PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-recovery bench-uploads sim fuzz deps browser cluster-tools
+.PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-previous bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
@@ -190,6 +190,10 @@ bench-recovery: sites-bench-build ## Destroy and rebuild the hub of a standby an
 bench-link: sites-bench-build ## Measure bytes and delays over shaped links (as root; ONLY=link-urgent, for example, selects one, and ONLY=peers compares with Synapse and ngIRCd)
 	@./tests/install-servers iproute2 libfaketime ngircd $(if $(filter peers,$(ONLY)),python3-venv)
 	$(if $(filter peers,$(ONLY)),SYNAPSE_PYTHON=$$(./tests/install-synapse) && export SYNAPSE_PYTHON &&) $(OUT)/warren-bench $(or $(ONLY),link)
+
+bench-previous: sites-bench-build ## Compare the CPU time and the bytes of a message between sites with RELEASE; builds it and HEAD without optimisation
+	head=$$(./tests/build-release $$(git rev-parse --short HEAD)) && previous=$$(./tests/build-release $(RELEASE)) && \
+	  WARREN_TEST_BINARY=$$head WARREN_PREVIOUS_BINARY=$$previous $(OUT)/warren-bench previous
 
 bench-uploads: deps sites-bench-build ## Measure a node's memory and chat's latency during 10 uploads of UPLOAD_MB megabytes (100), on both stores
 	$(OUT)/warren-bench uploads

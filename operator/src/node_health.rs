@@ -340,6 +340,16 @@ mod tests {
     }
 
     #[test]
+    fn site_has_the_time_of_its_last_audit_only_while_no_archive_differs() {
+        let equal_at = |missing: u64| {
+            let archives = serde_json::json!({"equalAt": "1970-01-01T00:00:07.5Z", "missing": missing});
+            let peer = serde_json::from_value(serde_json::json!({"domain": "ship", "archives": archives}));
+            convert_site(&peer.unwrap()).archives_equal_at.map(|time| time.0.as_second())
+        };
+        assert_eq!([equal_at(0), equal_at(1)], [Some(7), None]);
+    }
+
+    #[test]
     fn node_of_an_earlier_release_is_no_problem() {
         let (mut debouncer, reported) = (Debouncer::default(), [problem(NODE_OUTDATED, "cannot report")]);
         debouncer.update(&reported);

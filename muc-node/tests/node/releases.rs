@@ -77,6 +77,11 @@ async fn released_stores_keep_their_people_notifications_and_revocations() -> an
 }
 
 #[tokio::test]
+async fn first_audit_after_an_upgrade_fetches_no_earlier_message_and_notifies_nobody() -> anyhow::Result<()> {
+    PeopleFixture::restore("0ec4aad4/people-sqlite", [binary()?; 2]).await?.check_first_audit().await
+}
+
+#[tokio::test]
 async fn released_identity_rebuilds_a_hub_that_recovers_and_refuses_a_revoked_ship() -> anyhow::Result<()> {
     for name in directories("people-sqlite", is_since_0ec4aad4) {
         PeopleFixture::restore(&name, [binary()?; 2]).await?.check_rebuilt_hub().await?;

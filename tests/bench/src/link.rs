@@ -10,6 +10,7 @@ mod overtaking;
 mod page;
 mod paired;
 mod peers;
+mod previous;
 mod reconnect;
 mod sites;
 mod users;
@@ -73,6 +74,8 @@ const MEASUREMENTS: &[(&str, Measurement)] = &[
     ("link-file", files::rate_and_delay),
     ("link-resume", files::through_outages),
     ("peers", peers::compare),
+    ("previous", || previous::compare(["CPU time of a message, this build : release", "Its bytes"], &[])),
+    ("previous", || previous::compare(["Profile Slow: the same CPU time", "Its bytes"], &["--profile=slow"])),
 ];
 
 const USERS_PER_SITE: usize = 20;

@@ -95,8 +95,8 @@ async fn withdraw_and_rebuild_hub(has_standby: bool) {
     }
     let [hub, ship, tug, standby] = &mut fleet.sites;
     let witness = if has_standby { &*standby } else { &*tug };
-    drop(hub.say("#0").await);
-    ship.expect_once("ops", &["#0"]).await;
+    drop(ship.say("#0").await);
+    hub.expect_once("ops", &["#0"]).await;
 
     hub.edit("peer-ship.lit.yaml", "- ops", "- board");
     hub.ok("reload").await;
@@ -108,6 +108,7 @@ async fn withdraw_and_rebuild_hub(has_standby: bool) {
     hub.edit("peer-ship.lit.yaml", "- board", "- ops");
     hub.ok("reload").await;
     ship.expect_once("ops", &["#8"]).await;
+    assert_eq!(marked(ship, "ops").await, ["0", "7", "8"]);
     drop(hub.say("#9").await);
     for site in [&*ship, witness] {
         site.expect_once("ops", &["#9"]).await;

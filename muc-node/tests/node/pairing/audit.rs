@@ -1,11 +1,14 @@
 //! Sites find out that their archives differ, and repair that.
 
 use anyhow::Result;
+use warren_testkit::direct::relayed::send_urgent;
+use warren_testkit::push::PushService;
 
 use super::access::{marked, recover};
 use super::site_loss::declare_identity;
 use crate::common::{eventually, get};
 use crate::site::{Fleet, HUB, Site};
+use crate::web::urgent_push::{allow_push_origin, subscribe_alice};
 
 const SHIP: usize = 1;
 const TUG: usize = 2;
@@ -137,16 +140,25 @@ async fn message_of_a_ship_that_returns_after_the_hub_s_recovery_reaches_every_s
 }
 
 #[tokio::test]
-async fn ship_that_was_offline_shows_a_message_that_the_lost_hub_had_acknowledged() -> Result<()> {
+async fn ship_that_was_offline_shows_and_pages_a_message_that_the_lost_hub_had_acknowledged() -> Result<()> {
     let mut fleet = fleet_in_use().await;
+    let service = PushService::start().await;
+    allow_push_origin(&fleet.sites[TUG], &service.origin());
+    fleet.sites[TUG].ok("reload").await;
+    subscribe_alice(&fleet.sites[TUG], &service.subscription("alice").to_string()).await;
     let mut user = fleet.sites[TUG].enter(&fleet.sites[TUG].room("ops")).await?;
     fleet.cut(HUB, TUG);
-    drop(fleet.sites[SHIP].say("#mayday").await);
+    let room = fleet.sites[SHIP].room("ops");
+    let mut sender = fleet.sites[SHIP].enter(&room).await?;
+    send_urgent(&mut sender, &room, "#mayday").await?;
+    expect_marked(&fleet.sites[HUB], "mayday").await;
     fleet.sites[SHIP].wait_for(&format!("delivery {}", fleet.sites[SHIP].room("ops")), "stored").await;
     rebuild(&mut fleet.sites[HUB]).await;
     fleet.sites[HUB].ok("recover --trust ship.lit").await;
     expect_marked(&fleet.sites[HUB], "mayday").await;
     fleet.heal(HUB, TUG);
     user.expect_body("#mayday").await?;
+    let page = service.next().await.payload;
+    assert!(page["text"] == "#mayday" && page["urgent"] == true, "{page}");
     Ok(())
 }

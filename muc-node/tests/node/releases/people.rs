@@ -137,6 +137,41 @@ impl PeopleFixture {
         Ok(())
     }
 
+    /// Each site lacks messages of the other, as after retention or a period in which a room was not shared.
+    pub async fn check_first_audit(mut self) -> Result<()> {
+        const DELETE: &str = "DELETE FROM log WHERE ingress IS NOT NULL AND instr(payload, CAST('<body>' AS BLOB)) > 0 \
+                              AND room = (SELECT id FROM room WHERE localpart = ?1)";
+        let deletions = [(HUB, "club"), (BOAT, "ops")];
+        for (site, room) in deletions {
+            let store = rusqlite::Connection::open(self.fleet.sites[site].path("rooms.db"))?;
+            ensure!(store.execute(DELETE, [room])? > 0, "{room} has no message of the peer");
+        }
+        self.fleet.start().await;
+        self.check_reminder().await?;
+        let count_absent = async || {
+            let mut counts = Vec::new();
+            for (site, room) in deletions.map(|(site, room)| (&self.fleet.sites[site], room)) {
+                let log = site.log(room).await;
+                let recorded = self.expected["log"][site.name()][room].as_array().unwrap().iter();
+                counts.push(recorded.filter(|entry| log.iter().all(|it| it["id"] != entry["id"])).count());
+            }
+            counts
+        };
+        let absent = count_absent().await;
+
+        self.fleet.heal(HUB, BOAT);
+        let [hub, boat, _] = &self.fleet.sites;
+        boat.wait_for_finding("peer check hub", "✓ archives: this site has the same messages").await;
+        hub.wait_for_finding(&format!("peer check {}", boat.domain), "✓ archives: this site has the same").await;
+        assert_eq!(count_absent().await, absent);
+
+        boat.ok("recover --wait").await;
+        assert_eq!(count_absent().await, [absent[0], 0]);
+        let unexpected = self.ntfy.next_within(Duration::from_secs(1)).await;
+        ensure!(unexpected.is_none(), "{:?}", unexpected.map(|post| post.payload));
+        Ok(())
+    }
+
     /// Takes one notification for each of `names`, in any order. Each must contain `body`.
     async fn expect_notifications(&self, names: &[&str], body: &str) -> Result<Vec<Value>> {
         let mut topics: BTreeSet<_> = names.iter().map(|name| text(&self.expected["topics"][name])).collect();

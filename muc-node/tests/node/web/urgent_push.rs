@@ -19,13 +19,28 @@ pub struct Fixture {
     route: Proxy,
 }
 
+pub fn allow_push_origin(site: &Site, origin: &str) {
+    site.edit(SERVICE_FILE, "{webPush: true}", &format!("{{webPush: true, pushOrigins: ['{origin}']}}"));
+}
+
+pub async fn subscribe_alice(site: &Site, subscription: &str) {
+    let addr = site.ports.http.addr();
+    let host = addr.to_string();
+    let url = site.url("");
+    let headers = [("Host", &*host), ("Origin", &*url), ("Content-Type", "application/x-www-form-urlencoded")];
+    let login = http(addr, "POST /login", &headers, &format!("username=alice&password={}", site.password)).await;
+    let headers = [headers[0], headers[1], ("Cookie", login.cookie()), ("Content-Type", "application/json")];
+    let response = http(addr, "POST /push/subscribe", &headers, subscription).await;
+    assert_eq!(response.status, 204, "{response:?}");
+}
+
 impl Fixture {
     pub async fn start(mut site: Site) -> Self {
         let service = PushService::start().await;
         let route = Proxy::start(service.origin().trim_start_matches("http://").parse().unwrap()).unwrap();
         route.set(Mode::Refuse);
         let origin = format!("http://{}", route.addr());
-        site.edit(SERVICE_FILE, "{webPush: true}", &format!("{{webPush: true, pushOrigins: ['{origin}']}}"));
+        allow_push_origin(&site, &origin);
         let secret =
             format!("{{apiVersion: v1, kind: Secret, metadata: {{name: siren}}, stringData: {{token: {TOKEN}}}}}");
         site.write("siren.yaml", &secret);
@@ -38,15 +53,7 @@ impl Fixture {
         }
         site.start().await;
 
-        let addr = site.ports.http.addr();
-        let host = addr.to_string();
-        let url = site.url("");
-        let headers = [("Host", &*host), ("Origin", &*url), ("Content-Type", "application/x-www-form-urlencoded")];
-        let login = http(addr, "POST /login", &headers, &format!("username=alice&password={}", site.password)).await;
-        let headers = [headers[0], headers[1], ("Cookie", login.cookie()), ("Content-Type", "application/json")];
-        let subscription = service.subscription("alice").to_string().replace(&service.origin(), &origin);
-        let response = http(addr, "POST /push/subscribe", &headers, &subscription).await;
-        assert_eq!(response.status, 204, "{response:?}");
+        subscribe_alice(&site, &service.subscription("alice").to_string().replace(&service.origin(), &origin)).await;
         Self { site, service, route }
     }
 

@@ -24,6 +24,7 @@ pub struct Site {
 
 /// What outlives a restart of the node.
 struct Setup {
+    binary: &'static str,
     admin: Port,
     c2s: Port,
     s2s: Port,
@@ -38,6 +39,7 @@ impl Setup {
 
     async fn start_node(&self) -> Result<NodeProcess> {
         let mut node = program("muc-node", ["serve", "--http", "off", "--store", &self.store(), "--manifests"])?;
+        node.name = self.binary;
         node.args.push(self.dir.path().join("manifests").into());
         let listeners = [("--admin", self.admin.addr()), ("--c2s", self.c2s.addr()), ("--s2s", self.s2s.addr())];
         for (flag, addr) in listeners.into_iter().chain([("--dns", self.dns)]) {
@@ -50,10 +52,15 @@ impl Setup {
 impl Site {
     /// Starts a site that declares `rooms` and has no peers. All limits and timers have their defaults.
     pub async fn start(name: &str, rooms: &[&str], dns: SocketAddr) -> Result<Self> {
+        Self::start_with(binary()?, name, rooms, dns).await
+    }
+
+    /// Like [`Self::start`], with another build of `muc-node`.
+    pub async fn start_with(binary: &'static str, name: &str, rooms: &[&str], dns: SocketAddr) -> Result<Self> {
         let dir = RunDir::new()?;
         std::fs::create_dir(dir.path().join("manifests"))?;
         std::fs::write(dir.path().join("manifests/site.yaml"), manifests(name, rooms)?)?;
-        let setup = Setup { admin: Port::reserve()?, c2s: Port::reserve()?, s2s: Port::reserve()?, dns, dir };
+        let setup = Setup { binary, admin: Port::reserve()?, c2s: Port::reserve()?, s2s: Port::reserve()?, dns, dir };
         Ok(Self { node: setup.start_node().await?, users: Vec::new(), name: name.to_owned(), setup })
     }
 
@@ -95,7 +102,7 @@ impl Site {
 
     /// Runs an administration command, and returns its output.
     pub async fn command(&self, args: &[&str]) -> Result<String> {
-        let mut command = std::process::Command::new(binary()?);
+        let mut command = std::process::Command::new(self.setup.binary);
         command.args(args).args(["--store", &self.setup.store()]);
         let output = tokio::task::spawn_blocking(move || command.output()).await??;
         ensure!(output.status.success(), "{}: {}", self.name, String::from_utf8_lossy(&output.stderr));

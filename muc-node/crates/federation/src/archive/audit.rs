@@ -194,7 +194,7 @@ impl Refusals {
     }
 
     pub fn covers(&self, point: Point) -> bool {
-        self.has_key(point.1) || self.overflow.is_some_and(|Range(first, end)| (first..end).contains(&point))
+        self.has_key(point.1) || self.overflow.is_some_and(|range| range.contains(point))
     }
 }
 

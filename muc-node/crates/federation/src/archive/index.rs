@@ -31,6 +31,14 @@ impl Range {
         Self((first, 0), (UnixMs(last.0.saturating_add(1)), 0))
     }
 
+    pub fn contains(self, point: Point) -> bool {
+        (self.0..self.1).contains(&point)
+    }
+
+    pub fn overlaps(self, other: Self) -> bool {
+        self.0 < other.1 && other.0 < self.1
+    }
+
     #[must_use]
     pub fn union(self, other: Option<Self>) -> Self {
         other.map_or(self, |other| Self(self.0.min(other.0), self.1.max(other.1)))

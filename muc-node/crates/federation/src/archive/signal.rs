@@ -68,9 +68,12 @@ pub enum Request {
         /// The sender's retention keeps only this many messages, so the source leaves out its older ones.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         keep: Option<u32>,
-        /// The sender has lost data, so it may have its proofs only from the receiver.
+        /// The sender has lost data, so it may have been admitted before its oldest message.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         lost: bool,
+        /// The periods in which the room was withdrawn from the sender. A loss can make the source forget them.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        withdrawn: Vec<Range>,
     },
     Fetch(Vec<Key>),
     /// Asks a hub or its standby since when each site may read the room.

@@ -22,12 +22,19 @@ const MAX_RECOVERY_ROUNDS: u32 = 5;
 
 impl Download {
     /// Starts the backoff before the next round of the search.
-    pub fn await_next_round(&mut self, may_arrive: bool, min_delay: Duration, now: Duration) {
-        self.search.unknown_rounds += u32::from(!may_arrive);
+    pub fn await_next_round(&mut self, awaited: BTreeSet<BareJid>, min_delay: Duration, now: Duration) {
+        self.search.unknown_rounds += u32::from(awaited.is_empty());
+        self.search.awaited = awaited;
         self.search.absences.clear();
         self.is_polling = true;
         self.postpone(min_delay, now);
         self.search.is_long = self.attempts >= MAX_RECOVERY_ROUNDS;
+    }
+
+    /// Whether the source is obtaining the file elsewhere, so that no other peer needs to be asked.
+    fn is_on_its_way(&self) -> bool {
+        let response = self.search.absences.get(&self.source);
+        !self.search.is_mutual && matches!(response, Some(Absence::Waiting | Absence::OnRequest))
     }
 }
 
@@ -39,12 +46,12 @@ pub struct Search {
     /// The room in which the file's message was written. It is read only if the source fails to supply the file.
     pub origin: Option<BareJid>,
     pub has_read_origin: bool,
-    /// The source waits for the file from this site. That happens after one of them has lost its store.
+    /// The source has asked this room for the file.
     pub is_mutual: bool,
-    /// The upstream rooms, other than the source, that have asked this room for the file.
-    pub waiting_upstream: BTreeSet<BareJid>,
     /// The peers, other than relays, whose data has differed from the manifest.
     pub corrupt: BTreeSet<BareJid>,
+    /// The relays that were unreachable or waiting in the previous round.
+    awaited: BTreeSet<BareJid>,
     unknown_rounds: u32,
     /// The search has outlasted [`MAX_RECOVERY_ROUNDS`].
     pub is_long: bool,
@@ -75,10 +82,8 @@ pub enum NextRound {
     /// A relay fetches the original only for a user.
     OnRequest,
     Fail(TransferFailure),
-    /// Ask all suppliers again after a delay. `may_arrive` is set if a relay still expects the file.
-    Retry {
-        may_arrive: bool,
-    },
+    /// Ask all suppliers again after a delay. These relays may still obtain the file.
+    Retry(BTreeSet<BareJid>),
 }
 
 /// The peers that could supply a room's files.
@@ -106,17 +111,23 @@ impl<S: Default> Suppliers<'_, S> {
         relays.filter(|peer| self.access.exchanges_files_with(peer))
     }
 
-    /// The further peers that may have received the file from a hub that has since failed, or lost its store.
+    pub fn is_relay(&self, peer: &BareJid, download: &Download) -> bool {
+        self.relays_of(download).any(|relay| relay == peer)
+    }
+
+    /// The further peers that may have the file. While a downstream source is merely unreachable, none of them has it.
     fn holders_of<'a>(&'a self, download: &'a Download) -> impl Iterator<Item = &'a BareJid> {
+        let Download { source, search, .. } = download;
         let recovery = self.policy.site.recovery.as_ref();
         let is_worthwhile = recovery.is_some()
-            || self.policy.primary().is_some_and(|hub| download.search.is_mutual || self.peering_up(hub).is_none());
+            || !download.is_on_its_way()
+                && (search.absences.contains_key(source) || self.policy.is_uplink_candidate(source));
         let peers = is_worthwhile.then(|| self.sources.iter().chain(self.peerings.keys())).into_iter().flatten();
         peers.filter(move |peer| {
             let is_trusted = recovery.is_some_and(|recovery| recovery.trusted.contains(peer.domain().as_str()));
             // A request reveals the file's id, which is all that a download needs.
             (is_trusted || download.row().manifest.is_some() && self.access.may_obtain(peer, download.row()))
-                && !download.search.corrupt.contains(*peer)
+                && !search.corrupt.contains(*peer)
         })
     }
 
@@ -156,56 +167,34 @@ impl<S: Default> Suppliers<'_, S> {
     /// Judges the responses of a round. Returns `None` if nobody could be asked.
     pub fn next_round(&self, download: &Download) -> Option<NextRound> {
         let search = &download.search;
-        let is_on_its_way =
-            matches!(search.absences.get(&download.source), Some(Absence::Waiting | Absence::OnRequest));
-        if self.has_other_routes() && !is_on_its_way && !search.has_read_origin {
+        if !download.is_on_its_way() && !search.has_read_origin {
             return Some(NextRound::ReadOrigin);
         }
         if search.absences.is_empty() {
             return None;
         }
-        let response = |peer: &BareJid| match search.absences.get(peer).copied() {
-            Some(Absence::Waiting) if self.waits_only_for_this_room(peer, download) => Some(Absence::Unknown),
-            Some(Absence::Waiting) if self.waits_for_own_upload(peer, download) => Some(Absence::Unknown),
-            absence => absence,
-        };
-        let responses: Vec<_> = self.relays_of(download).map(response).collect();
-        let any = |absence| responses.contains(&Some(absence));
-        let may_arrive = (any(Absence::Waiting) || responses.contains(&None)) && !self.is_lost_at_origin(download);
-        Some(if any(Absence::OnRequest) {
+        let relays_with = |response| self.relays_of(download).filter(move |it| search.absences.get(*it) == response);
+        let awaited: BTreeSet<_> = relays_with(None).chain(relays_with(Some(&Absence::Waiting))).cloned().collect();
+        Some(if relays_with(Some(&Absence::OnRequest)).next().is_some() {
             NextRound::OnRequest
-        } else if !may_arrive && !any(Absence::Unknown) && !any(Absence::Waiting) {
+        } else if !awaited.is_empty() {
+            NextRound::Retry(awaited)
+        } else if relays_with(Some(&Absence::Unknown)).next().is_none() {
             NextRound::Fail(TransferFailure::FailedAtPeer)
-        } else if !may_arrive && search.unknown_rounds + 1 >= MAX_UNKNOWN_ROUNDS {
+        } else if search.unknown_rounds + 1 >= MAX_UNKNOWN_ROUNDS {
             NextRound::Fail(TransferFailure::UnknownToPeer)
         } else {
-            NextRound::Retry { may_arrive }
+            NextRound::Retry(awaited)
         })
     }
 
-    /// Whether `peer` has returned the file's message in a recovery, and has no other route to the site of the upload.
-    fn waits_only_for_this_room(&self, peer: &BareJid, download: &Download) -> bool {
-        let Search { origin: Some(origin), is_mutual: true, .. } = &download.search else { return false };
-        let policy = self.policy;
-        *peer == download.source && !policy.is_uplink_candidate(peer) && !policy.may_relay_ids_of(peer, origin)
-    }
-
-    /// Whether the upstream room `peer` waits for an upload that this site has lost. If it finds another copy, its
-    /// `<ready/>` restarts the transfer.
-    fn waits_for_own_upload(&self, peer: &BareJid, download: &Download) -> bool {
+    /// Whether `peer` should wait for this room to obtain the file. A relay should not if the room can only expect the
+    /// file from that relay (split horizon), or has lost its own upload. Both would otherwise wait indefinitely.
+    pub fn is_worth_awaiting(&self, peer: &BareJid, download: &Download) -> bool {
         let search = &download.search;
-        search.origin.as_ref() == Some(self.policy.room) && search.waiting_upstream.contains(peer)
-    }
-
-    /// Whether the site of the upload waits for the file itself.
-    pub fn is_lost_at_origin(&self, download: &Download) -> bool {
-        let Search { origin, is_mutual, .. } = &download.search;
-        *is_mutual && origin.as_ref().is_some_and(|origin| origin == self.policy.room || *origin == download.source)
-    }
-
-    /// Only a standby or a loss of data gives a file a second route.
-    pub fn has_other_routes(&self) -> bool {
-        self.policy.is_in_standby_fleet() || self.policy.site.recovery.is_some()
+        let has_other_route =
+            search.origin.as_ref() != Some(self.policy.room) && search.awaited.iter().any(|relay| relay != peer);
+        !download.is_polling || has_other_route || !self.is_relay(peer, download)
     }
 
     fn peering_up(&self, peer: &BareJid) -> Option<&Peering<S>> {

@@ -23,7 +23,7 @@ use lineage::Located;
 
 pub(super) use continuity::Continuity;
 pub(super) use gap_notices::has_report;
-pub(super) use lineage::{Admission, Lineage, PastAdmission};
+pub(super) use lineage::{Admission, Lineage, MAX_WITHDRAWALS, PastAdmission};
 pub(super) use position::{Positions, Start};
 pub(super) use standby::Covered;
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_model::recovery::SourceProgress;
 use warren_model::{
     FederationConfig, FilesConfig, FlavourHint, History, LogKind, PeerConfig, PeerRooms, RecoveryRequest, RoomConfig,
     ServiceConfig, StandbyRole, Uplink, Vouch,
@@ -22,6 +23,8 @@ use crate::trees::world::{domain, room, user};
 const CLOCK_ERROR: Duration = Duration::from_hours(2);
 /// Before the plan, each site writes a message with this number plus its own.
 pub const FIRST_GREETING: usize = 1000;
+/// The hub writes these during [`Step::Withdraw`], and then two more, which fill the join history.
+pub const SECRETS: [usize; 2] = [2000, 2001];
 
 /// A message that its author's site has accepted.
 pub struct Written {
@@ -42,6 +45,13 @@ pub struct Fleet {
     pub restarts: BTreeSet<usize>,
     /// The sites that were rebuilt, and have not started a recovery since.
     pub rebuilt: BTreeSet<usize>,
+    /// The site from which the room was withdrawn.
+    pub outsider: Option<usize>,
+    is_withdrawn: bool,
+    pub restores: BTreeSet<usize>,
+    pub wrong_clocks: BTreeSet<usize>,
+    /// The sites that an administrator has released.
+    pub released: BTreeSet<Box<str>>,
     recoveries: usize,
 }
 
@@ -62,6 +72,11 @@ impl Fleet {
             losses: BTreeSet::new(),
             restarts: BTreeSet::new(),
             rebuilt: BTreeSet::new(),
+            outsider: None,
+            is_withdrawn: false,
+            restores: BTreeSet::new(),
+            wrong_clocks: BTreeSet::new(),
+            released: BTreeSet::new(),
             recoveries: 0,
         };
         let sites = 0..shape.sites();
@@ -127,7 +142,10 @@ impl Fleet {
                 _ => None,
             };
         }
-        if other < site || self.shape == Shape::Standby && other == 1 {
+        if other < site
+            || self.shape == Shape::Standby && other == 1
+            || self.is_withdrawn && Some(other) == self.outsider
+        {
             peer.rooms = PeerRooms::Listed;
         }
         peer
@@ -154,17 +172,42 @@ impl Fleet {
             Step::Isolate(site) => self.peers_of(site).for_each(|other| self.cut(site, other)),
             Step::Heal(site) => self.peers_of(site).for_each(|other| self.network.heal(site, other)),
             Step::Restart(site) => self.restart(site, CLOCK_ERROR * 2),
-            Step::RestartBehind(site) => self.restart(site, CLOCK_ERROR),
+            Step::RestartBehind(site) => {
+                self.wrong_clocks.insert(site);
+                self.restart(site, CLOCK_ERROR);
+            }
             Step::BackUp(site) => self.backups[site] = self.network.back_up(site),
-            Step::Restore(site) => self.replace_store(site, self.backups[site].clone()),
+            Step::Restore(site) => {
+                self.restores.insert(site);
+                self.replace_store(site, self.backups[site].clone());
+            }
             Step::Rebuild(site) => {
                 self.replace_store(site, Model::default());
                 self.rebuilt.insert(site);
             }
+            Step::Withdraw => self.withdraw(),
             Step::Recover(site) => self.recover(site, false),
             Step::EndRecovery(site) => self.end_recovery(site),
         }
         self.network.route_output();
+    }
+
+    fn withdraw(&mut self) {
+        let outsider = self.shape.sites() - 1;
+        self.outsider = Some(outsider);
+        self.set_withdrawn(true);
+        for number in SECRETS[0]..SECRETS[0] + 4 {
+            self.write(0, number, None);
+            self.wait(1);
+        }
+        self.set_withdrawn(false);
+        self.backups[outsider] = self.network.back_up(outsider);
+    }
+
+    fn set_withdrawn(&mut self, is_withdrawn: bool) {
+        self.is_withdrawn = is_withdrawn;
+        self.configure(0);
+        self.wait(30);
     }
 
     fn cut(&mut self, a: usize, b: usize) {
@@ -200,6 +243,7 @@ impl Fleet {
         self.rebuilt.remove(&site);
         let trust = self.peers_of(site).filter(|_| trusts_all).map(|other| domain(other).into()).collect();
         let release = self.withheld_from(site);
+        self.released.extend(release.iter().cloned());
         let request = RecoveryRequest { id: self.recoveries.to_string().into(), trust, release, former_hub: None };
         self.network.admin(site, Command::Recover(request)).unwrap();
     }
@@ -212,8 +256,15 @@ impl Fleet {
 
     /// The administrator stops waiting for absent sites, but accepts no loss that more trust would avoid.
     fn end_recovery(&mut self, site: usize) {
+        let is_absent = |peer: &str| {
+            let is_cut = |other: usize| self.network.outages.contains_key(&(site.min(other), site.max(other)));
+            self.peers_of(site).any(|other| domain(other) == peer && is_cut(other))
+        };
+        let is_settled = |(peer, source): (&Box<str>, &SourceProgress)| {
+            source.untrusted == 0 && (source.state.is_final() || is_absent(peer))
+        };
         let record = self.network.sites[site].nodes().find_map(warren_node::Node::recovery);
-        if record.is_some_and(|it| it.ended.is_none() && it.sources.values().all(|source| source.untrusted == 0)) {
+        if record.is_some_and(|it| it.ended.is_none() && !it.sources.is_empty() && it.sources.iter().all(is_settled)) {
             self.network.admin(site, Command::EndRecovery).unwrap();
         }
     }

@@ -9,9 +9,9 @@ use warren_model::recovery::SourceProgress;
 use warren_node::Node;
 use warren_testkit::memory::to_xml;
 
-use super::fleet::{FIRST_GREETING, Fleet, number_of};
+use super::fleet::{FIRST_GREETING, Fleet, SECRETS, number_of};
 use super::plan::{Shape, Step};
-use crate::trees::world::user;
+use crate::trees::world::{domain, user};
 
 /// Includes the delay of the audit after a sync.
 const ROUND_SECONDS: u64 = 360;
@@ -30,6 +30,14 @@ pub struct Failure {
 pub enum Excuse {
     /// Each site that had a message has lost it.
     LostEverywhere,
+    /// A site has messages of a withdrawal, because the administrator has released it.
+    Released,
+    /// The same, because the site has lost its data, and its source has a backup from before the withdrawal.
+    WithdrawalForgotten,
+    /// The same, because the site's source has lost its data, and a wrong clock has dated messages or the admission.
+    WrongClock,
+    /// A rebuilt site lacks messages from before a withdrawal, because its rebuilt source knows only the latest admission.
+    EarlierAdmission,
 }
 
 impl Excuse {
@@ -37,6 +45,7 @@ impl Excuse {
     pub fn ceiling_percent(self) -> u64 {
         match self {
             Self::LostEverywhere => 20,
+            Self::Released | Self::WithdrawalForgotten | Self::WrongClock | Self::EarlierAdmission => 1,
         }
     }
 }
@@ -72,7 +81,8 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         fleet.network.clear_traffic();
         fleet.wait(60);
         let advised: Vec<_> = sites.clone().filter(|site| is_recovery_advised(fleet, *site)).collect();
-        result = sites.clone().try_for_each(|site| check_site(fleet, site, &kept));
+        check_secrets(fleet, &mut excuses)?;
+        result = sites.clone().try_for_each(|site| check_site(fleet, site, &kept, &mut excuses));
         if result.is_ok() && !advised.is_empty() {
             result = fail("recovery still advised", format!("{advised:?}"));
         }
@@ -127,9 +137,30 @@ fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
         || !fleet.withheld_from(site).is_empty()
 }
 
-fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept) -> Result<(), Failure> {
+fn check_secrets(fleet: &mut Fleet, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
+    let Some(site) = fleet.outsider else { return Ok(()) };
+    let Some((number, _)) = fleet.stored(site).into_iter().find(|(number, _)| SECRETS.contains(number)) else {
+        return Ok(());
+    };
+    let mut sources = fleet.peers_of(site).filter(|source| fleet.losses.contains(source));
+    let excuse = if fleet.released.contains(domain(site).as_str()) {
+        Excuse::Released
+    } else if fleet.losses.contains(&site) && fleet.peers_of(site).any(|source| fleet.restores.contains(&source)) {
+        Excuse::WithdrawalForgotten
+    } else if !fleet.wrong_clocks.is_empty() && sources.next().is_some() {
+        Excuse::WrongClock
+    } else {
+        return fail("message leaked", format!("m{number} on site {site}"));
+    };
+    excuses.insert(excuse);
+    Ok(())
+}
+
+fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
     let stored = fleet.stored(site);
-    for number in &kept.messages {
+    let is_outsider = fleet.outsider == Some(site);
+    let has_forgotten_withdrawal = is_outsider && fleet.losses.contains(&site) && fleet.losses.len() > 1;
+    for number in kept.messages.iter().filter(|number| !is_outsider || !SECRETS.contains(number)) {
         let details = format!("m{number} on site {site}");
         let copies: Vec<_> = stored.iter().filter(|(other, _)| other == number).collect();
         let must_be_removed = kept.removals.contains(number);
@@ -137,6 +168,9 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept) -> Result<(), Failure
         match copies[..] {
             // A removal can overtake its message.
             [] if must_be_removed => {}
+            [] if has_forgotten_withdrawal && (FIRST_GREETING..SECRETS[0]).contains(number) => {
+                excuses.insert(Excuse::EarlierAdmission);
+            }
             [] => return fail("message missing", details),
             [(_, message)] if message.retracted.is_some() => {
                 if !may_be_removed {

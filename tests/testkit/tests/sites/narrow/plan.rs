@@ -46,6 +46,8 @@ pub enum Step {
     BackUp(usize),
     Restore(usize),
     Rebuild(usize),
+    /// The hub withdraws the room from the last site for four messages. That site is then backed up. Only a first step.
+    Withdraw,
     /// The administrator runs `recover` without further trust.
     Recover(usize),
     EndRecovery(usize),
@@ -92,6 +94,9 @@ impl Plan {
                 let procedure = [Step::Recover(site), Step::Wait(rng.below(60_000)), Step::EndRecovery(site)];
                 steps.extend(&procedure[..rng.index(procedure.len() + 1)]);
             }
+        }
+        if shape != Shape::Candidates && rng.below(4) == 0 {
+            steps.insert(0, Step::Withdraw);
         }
         Self { shape, steps }
     }

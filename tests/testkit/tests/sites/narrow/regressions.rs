@@ -2,7 +2,8 @@
 
 use super::plan::Shape::{Candidates, Standby, Star};
 use super::plan::Step::{
-    BackUp, Cut, EndRecovery, Heal, Isolate, Post, Rebuild, Recover, Remove, Restart, RestartBehind, Restore, Say, Wait,
+    BackUp, Cut, EndRecovery, Heal, Isolate, Post, Rebuild, Recover, Remove, Restart, RestartBehind, Restore, Say,
+    Wait, Withdraw,
 };
 use super::plan::{Plan, Shape, Step};
 
@@ -92,4 +93,36 @@ fn hub_and_ship_that_are_rebuilt_together_get_everything_in_either_order() {
 #[test]
 fn rebuilt_site_that_restarts_before_its_first_sync_learns_of_its_loss() {
     check(Candidates, &[Say(2, 0), Wait(9000), Isolate(2), Rebuild(2), Wait(9000), Restart(2)]);
+}
+
+#[test]
+fn hub_reports_withheld_history_although_the_rebuilt_ship_has_a_message_from_before_the_hub_s_loss() {
+    check(Star, &[Rebuild(1), Wait(80_883), Rebuild(0)]);
+}
+
+#[test]
+fn check_waits_for_the_backlog_that_it_covers() {
+    let outage = [Say(1, 3), Isolate(0), Wait(400_000), RestartBehind(0)];
+    check(Star, &[&outage[..], &[Heal(0), Wait(3222), Isolate(0)]].concat());
+}
+
+#[test]
+fn ship_that_has_written_gets_nothing_of_a_withdrawal_when_it_joins_again() {
+    check(Star, &[Withdraw]);
+}
+
+#[test]
+fn hub_that_has_forgotten_a_withdrawal_still_withholds_its_messages() {
+    for shape in [Star, Standby] {
+        for loss in [&[Rebuild(0)][..], &[RestartBehind(0), Rebuild(0)], &[Restore(0)]] {
+            let excuses = super::run(&Plan { shape, steps: [&[Withdraw, Say(1, 0), Wait(9000)], loss].concat() }, true);
+            assert_eq!(excuses.unwrap(), [], "{shape:?} {loss:?}");
+        }
+    }
+}
+
+#[test]
+fn recovered_message_proves_no_admission() {
+    check(Star, &[Withdraw, Rebuild(2), Rebuild(0)]);
+    check(Star, &[Withdraw, Rebuild(2), Recover(2), Wait(20_938), Rebuild(0)]);
 }

@@ -95,7 +95,7 @@ impl PeerFeature<'_, Transfers> {
             self.handle_late_ready(peer, id);
             return self.state.pending.hurry_audit(self.now.mono);
         };
-        if self.suppliers().relays_of(download).any(|relay| relay == peer)
+        if self.suppliers().is_relay(peer, download)
             && let Some(download) = self.state.pending.downloads.get_mut(&id)
         {
             download.search.absences.remove(peer);
@@ -257,7 +257,7 @@ impl PeerFeature<'_, Transfers> {
 
     pub(super) fn fail_download(&mut self, id: FileId, failure: TransferFailure) {
         let Some(download) = self.state.pending.downloads.get(&id) else { return };
-        self.outbox.push(Effect::Peering(download.supplier.clone(), PeeringEvent::TransferFailed(failure)));
+        self.outbox.push(Effect::Peering(download.source.clone(), PeeringEvent::TransferFailed(failure)));
         self.end_download(id, FileState::Unavailable);
     }
 

@@ -215,8 +215,7 @@ impl PeerFeature<'_, Transfers> {
         if file.state != FileState::Complete {
             return;
         }
-        let was_lost =
-            download.is_retry || self.room.info.site().recovery.is_some() && download.supplier != download.source;
+        let was_lost = download.is_retry || download.search.is_mutual || download.supplier != download.source;
         let state = self.room.federation;
         for peer in state.peers().filter(|peer| **peer != download.supplier) {
             let was_on_request = download.demand != Demand::Automatic && self.policy().is_own_standby(peer);

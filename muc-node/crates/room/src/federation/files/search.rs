@@ -2,7 +2,7 @@
 //! [`Suppliers::supplier_of`] chooses.
 
 use jid::BareJid;
-use warren_federation::files::{NextRound, Suppliers, TransferFailure};
+use warren_federation::files::{Absence, NextRound, Suppliers};
 use warren_model::files::{FileId, FileState};
 use warren_model::{Query, QueryResult, Seq};
 
@@ -20,33 +20,31 @@ impl PeerFeature<'_, Transfers> {
     /// Called when no reachable peer is left to ask. Widens the search, gives up, or schedules the next round.
     pub(super) fn end_round(&mut self, id: FileId) {
         let Some(download) = self.state.pending.downloads.get(&id) else { return };
-        let retry = self.policy().peer_timers(&download.supplier).retry;
+        let retry = self.policy().peer_timers(&download.source).retry;
         match self.suppliers().next_round(download) {
             Some(NextRound::ReadOrigin) => self.read_origin(id),
             Some(NextRound::OnRequest) => self.end_download(id, FileState::OnRequest),
             Some(NextRound::Fail(failure)) => self.fail_download(id, failure),
-            Some(NextRound::Retry { may_arrive }) => {
+            Some(NextRound::Retry(awaited)) => {
                 let Some(download) = self.state.pending.downloads.get_mut(&id) else { return };
-                download.await_next_round(may_arrive, retry, self.now.mono);
+                download.await_next_round(awaited, retry, self.now.mono);
                 self.check_file(id);
             }
             None => {}
         }
     }
 
-    /// Called when the source of a file asks this room for it.
-    pub(super) fn handle_mutual_wait(&mut self, id: FileId) {
+    /// Returns the response to a peer that asks for a file which this room is waiting for.
+    pub(super) fn handle_early_request(&mut self, peer: &BareJid, id: FileId) -> Absence {
         if let Some(download) = self.state.pending.downloads.get_mut(&id)
+            && download.source == *peer
             && !std::mem::replace(&mut download.search.is_mutual, true)
         {
             self.read_origin(id);
         }
-    }
-
-    /// Called when an upstream room that is not the source of a file asks this room for it.
-    pub(super) fn handle_upstream_wait(&mut self, peer: &BareJid, id: FileId) {
-        if let Some(download) = self.state.pending.downloads.get_mut(&id) {
-            download.search.waiting_upstream.insert(peer.clone());
+        match self.state.pending.downloads.get(&id) {
+            Some(download) if !self.suppliers().is_worth_awaiting(peer, download) => Absence::Unknown,
+            _ => Absence::Waiting,
         }
     }
 
@@ -71,10 +69,5 @@ impl PeerFeature<'_, Transfers> {
         download.search.origin = Some(message.origin.unwrap_or_else(|| self.room.info.jid().clone()));
         download.attempts = 0;
         download.retry_at = None;
-
-        let Some(download) = self.state.pending.downloads.get(&id) else { return };
-        if self.suppliers().is_lost_at_origin(download) && !self.suppliers().has_other_routes() {
-            self.fail_download(id, TransferFailure::NoSupplier);
-        }
     }
 }

@@ -14,8 +14,6 @@ use crate::federation::PeerFeature;
 const MAX_QUEUED_REQUESTS: usize = 16;
 /// A peer learns of further files by asking again.
 const MAX_AWAITED_FILES: usize = 1024;
-/// Further failed transfers restart only for a user.
-const MAX_RESTARTED_FILES: usize = 1024;
 
 /// The requests of one peer in one lane.
 #[derive(Debug, Default)]
@@ -25,9 +23,6 @@ pub(super) struct Requester {
     read: Option<ReadId>,
     /// The files that the peer requested before this site had them.
     awaited: BTreeSet<FileId>,
-    /// The failed transfers that the peer has restarted as their source. Each restarts only once, because the two rooms
-    /// would otherwise never give up on a lost file.
-    restarted: BTreeSet<FileId>,
 }
 
 /// Why `get` cannot be served from `file`.
@@ -95,10 +90,6 @@ impl PeerFeature<'_, Transfers> {
         let (peer, lane) = key;
         let file = file.filter(|file| self.may_obtain(peer, file));
         let is_from_primary = self.topology().is_primary(peer);
-        // In a fleet with a standby, the peer searches towards the origin by itself.
-        let may_restart = file.as_ref().is_some_and(|file| file.source.as_ref() == Some(peer))
-            && !self.policy().is_uplink_candidate(peer)
-            && !self.policy().is_in_standby_fleet();
         let requester = self.state.requesters.get_mut(key);
         let Some(requester) = requester.filter(|requester| requester.read == Some(read)) else { return };
         requester.read = None;
@@ -111,30 +102,16 @@ impl PeerFeature<'_, Transfers> {
         match file.as_ref().map_or(Some(missing), |file| absence(file, &get)) {
             None => self.send_block(peer, &get, file, data),
             Some(_) if changed.contains(&get.id) => requester.queue.push_front(Request::Get(get)),
-            Some(absence) => {
-                // The source has lost its store, and a sync has returned the message. A request from this room makes it
-                // search towards the origin.
-                let should_restart = absence == Absence::Unavailable
-                    && may_restart
-                    && requester.restarted.len() < MAX_RESTARTED_FILES
-                    && requester.restarted.insert(get.id);
-                let absence = if should_restart { Absence::Waiting } else { absence };
+            Some(mut absence) => {
                 if let (Absence::Waiting, Some(file)) = (absence, file) {
                     if requester.awaited.len() >= MAX_AWAITED_FILES {
                         requester.awaited.pop_first();
                     }
                     requester.awaited.insert(get.id);
-                    if should_restart {
-                        self.revisit(file.clone());
-                    }
-                    if file.source.as_ref() == Some(peer) {
-                        self.handle_mutual_wait(file.id);
-                    } else if self.policy().is_uplink_candidate(peer) {
-                        self.handle_upstream_wait(peer, file.id);
-                    }
                     if get.demand != Demand::Automatic {
                         self.demand_download(file, get.demand);
                     }
+                    absence = self.handle_early_request(peer, get.id);
                 }
                 self.send_file_signal(peer, *lane, &Signal::Response(get.number, Response::Absent(absence)));
             }

@@ -2,7 +2,7 @@
 //! may supply.
 
 use jid::{BareJid, Jid};
-use warren_federation::archive::{Item, Point, site_hash};
+use warren_federation::archive::{Item, Point, Range, site_hash};
 use warren_model::{LogKind, PeeringState, Seq, UnixMs};
 
 use super::{Gate, Recovery};
@@ -32,10 +32,12 @@ impl Readable<'_> {
         let was_admitted = |past: &PastAdmission| {
             if item.is_recovered { past.times.contains(&time) } else { past.positions.contains(&item.seq) }
         };
-        is_after_admission
-            || self.past.iter().any(was_admitted)
-            || item.site == self.site
-            || Some(item.seq) == self.subject
+        is_after_admission || self.past.iter().any(was_admitted) || self.is_unconditional(item)
+    }
+
+    /// The site's own entries and the subject need no admission.
+    pub(super) fn is_unconditional(&self, item: &Item) -> bool {
+        item.site == self.site || Some(item.seq) == self.subject
     }
 }
 
@@ -137,24 +139,46 @@ impl Recovery<'_> {
         state.lineage.admission(peer).filter(|_| !hides_past || stays_joined)
     }
 
+    /// Only a message that has arrived in sequence shows that this room has taken part at its time.
+    fn evidence(&self) -> impl Iterator<Item = (Point, Seq)> {
+        let site = site_hash(self.room.info.jid());
+        let evidence =
+            self.archive_index().iter().filter(move |(_, item)| !item.is_recovered && is_evidence(item, site));
+        evidence.map(|(point, item)| (*point, item.seq))
+    }
+
+    /// The newest message from another site that was logged before the position `end`.
+    fn newest_evidence_before(&self, end: Seq) -> Option<Point> {
+        self.evidence().filter(|(_, seq)| *seq < end).map(|(point, _)| point).max()
+    }
+
     /// Evidence of how long this room has taken part without a withdrawal. The source may lack some of the messages.
     pub(super) fn archive_proofs(&self) -> Vec<u64> {
-        let site = site_hash(self.room.info.jid());
-        let evidence = || self.archive_index().iter().filter(|(_, item)| is_evidence(item, site));
-        let withdrawal = self.room.federation.lineage.last_withdrawal();
-        let earlier = evidence().filter(|(_, item)| Some(item.seq) < withdrawal).map(|(point, _)| point).max();
-        let mut evidence = evidence().filter(|(point, _)| Some(*point) > earlier);
+        let earlier = self.room.federation.lineage.withdrawals().last().and_then(|it| self.newest_evidence_before(it));
+        let mut evidence = self.evidence().filter(|(point, _)| Some(*point) > earlier);
         let skips: [usize; MAX_PROOFS] = [0, 2, 30, 500];
-        skips.into_iter().filter_map(|skip| evidence.nth(skip)).map(|(point, _)| proof(*point)).collect()
+        skips.into_iter().filter_map(|skip| evidence.nth(skip)).map(|(point, _)| proof(point)).collect()
+    }
+
+    /// For each withdrawal of this copy, the range between the messages before and after it. It depends on no clock of
+    /// the source.
+    pub(super) fn withdrawn_ranges(&self) -> Vec<Range> {
+        let range = |start| {
+            let before = self.newest_evidence_before(start);
+            let (after, _) = self.evidence().filter(|(point, _)| Some(*point) > before).min_by_key(|(_, seq)| *seq)?;
+            Some(Range(before.map_or(Range::ALL.0, |(time, key)| (time, key.saturating_add(1))), after))
+        };
+        self.room.federation.lineage.withdrawals().filter_map(range).collect()
     }
 
     /// A rebuilt room does not know when it first admitted a site. Unless the standby has supplied that time, the
-    /// room infers it from the site's oldest message. If the site has lost that too, the administrator decides.
+    /// room infers it from the site's oldest message. If the site may have lost older ones, the administrator decides.
     pub(super) fn accept_archive_proofs(&mut self, peer: &BareJid, proofs: &[u64], has_lost_data: bool) {
         let Some(admission) = self.room.federation.lineage.admission(peer).filter(|it| !it.is_confirmed) else {
             return;
         };
         let site = site_hash(peer);
+        let domain = peer.domain().as_str();
         let proofs = &proofs[..proofs.len().min(MAX_PROOFS)];
         let older = self.archive_index().iter().take_while(|((time, _), _)| *time < admission.since());
         let proven = older
@@ -162,34 +186,20 @@ impl Recovery<'_> {
             .find_map(|(point, item)| proofs.contains(&proof(*point)).then_some((point.0, item.seq)));
         if let Some((time, head)) = proven {
             let earlier = Admission { head, last_at: time, ..Admission::default() };
-            self.room.federation.lineage.readmit(peer.domain().as_str(), earlier);
-            self.room.federation.lineage.backdate(peer.domain().as_str(), time);
+            self.room.federation.lineage.readmit(domain, earlier);
+            self.room.federation.lineage.backdate(domain, time);
         }
-        let lacks_proof =
-            admission.history.is_some() && (proven.is_none() || has_lost_data) && self.has_only_new_messages(proofs);
-        self.review_doubt(peer, lacks_proof.then_some(admission.head));
+        if self.room.federation.lineage.is_released(domain) {
+            if self.withholds_recovered(peer, Seq(0)) {
+                self.room.federation.lineage.backdate(domain, UnixMs(0));
+            }
+        } else if admission.history.is_some()
+            && (has_lost_data || !self.predates_loss(proofs.first().copied()))
+            && self.withholds_recovered(peer, admission.head)
+        {
+            self.room.federation.lineage.withhold(domain, self.now.wall);
+        }
         self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
-    }
-
-    /// `unproven` is the end of the log at the admission of `peer`, if the peer has no message from before that.
-    fn review_doubt(&mut self, peer: &BareJid, unproven: Option<Seq>) {
-        let site = peer.domain().as_str();
-        let is_before = |head, item: &Item| item.seq <= head && item.kind == LogKind::Message;
-        // The order of two recoveries must not matter, so the peer's lack of proof outlasts this request.
-        if unproven.is_some_and(|head| !self.archive_index().iter().any(|(_, item)| is_before(head, item))) {
-            self.room.federation.lineage.mark_unproven(site);
-        }
-        let lineage = &self.room.federation.lineage;
-        let is_released = lineage.is_released(site);
-        let after = if is_released || lineage.is_unproven(site) { Some(Seq(0)) } else { unproven };
-        if !after.is_some_and(|after| self.withholds_recovered(peer, after)) {
-            return;
-        }
-        if is_released {
-            self.room.federation.lineage.backdate(site, UnixMs(0));
-        } else {
-            self.room.federation.lineage.withhold(site, self.now.wall);
-        }
     }
 
     /// Whether the start of its admission keeps `peer` from a message that was recovered after the position `after`.
@@ -200,10 +210,10 @@ impl Recovery<'_> {
             && recovered.any(|(point, item)| item.kind == LogKind::Message && !readable.covers(*point, item))
     }
 
-    /// Whether a site with these proofs has nothing from before this room's loss.
-    fn has_only_new_messages(&self, proofs: &[u64]) -> bool {
-        let new = self.archive_index().iter().filter(|(_, item)| !item.is_recovered);
-        new.filter(|(point, _)| proofs.contains(&proof(**point))).count() == proofs.len()
+    /// Whether a site must have received its oldest message before this room's loss.
+    fn predates_loss(&self, oldest: Option<u64>) -> bool {
+        let mut relayed = self.archive_index().iter().filter(|(_, item)| !item.is_recovered);
+        oldest.is_some_and(|oldest| relayed.all(|(point, _)| proof(*point) != oldest))
     }
 
     /// Adopts what the other one of a hub and its standby knows about the sites.

@@ -28,7 +28,7 @@ const MIN_INTERVAL: Duration = Duration::from_hours(1);
 pub(super) struct Audits {
     peers: BTreeMap<BareJid, Audit>,
     pub holes: Holes,
-    /// The earliest time at which a sync makes the room ask for its unavailable files again.
+    /// The earliest time at which an ordinary sync makes the room ask for its unavailable files again.
     next_file_retry: Duration,
     pub due: Option<Duration>,
 }
@@ -59,6 +59,16 @@ enum Outgoing {
         repeats_at: Duration,
         backoff: Backoff,
     },
+}
+
+impl Outgoing {
+    fn is_unsent(&self) -> bool {
+        match self {
+            Self::Idle => false,
+            Self::Scanning(_) => true,
+            Self::Unconfirmed { backoff, .. } => backoff.attempts() == 0,
+        }
+    }
 }
 
 /// The peer's check.
@@ -299,7 +309,6 @@ impl Recovery<'_> {
     fn advance_audit(&mut self, peer: &BareJid, audit: &mut Audit) {
         let now = self.now.mono;
         let timers = self.policy().peer_timers(peer);
-        // A check must follow the messages that it covers.
         let is_ready = self.room.federation.is_up(peer) && !self.room.delivery.is_syncing(peer);
         if audit.ledger.since.is_none() && self.room.federation.is_up(peer) {
             let skips_history = self.room.federation.has_uplink_to(peer) && self.room.info.primary().is_none();
@@ -311,16 +320,19 @@ impl Recovery<'_> {
         if is_ready && is_due(audit) && !self.audits().holes.is_scanning() {
             self.start_check(peer, audit);
         }
-        if let Outgoing::Unconfirmed { check, repeats_at, backoff, .. } = &mut audit.outgoing
+        // The sequence delivers the messages that a check covers, so the check waits for their acknowledgement.
+        let unacknowledged = self.room.federation.peering(peer).and_then(|it| it.send.unacknowledged_entries().next());
+        if let Outgoing::Unconfirmed { check, through, repeats_at, backoff } = &mut audit.outgoing
             && is_ready
             && *repeats_at <= now
+            && unacknowledged.is_none_or(|(seq, _)| seq > *through)
         {
             *repeats_at = now + backoff.advance(timers.ack_timeout * 2, INTERVAL);
             self.send_recovery_signal(peer, &Signal::Check(*check));
         }
         if let Incoming::Unanswered(id, range) = audit.incoming
             && !is_due(audit)
-            && !matches!(audit.outgoing, Outgoing::Scanning(_))
+            && !audit.outgoing.is_unsent()
             && !self.recoveries().pulls.get(peer).is_some_and(Pull::is_busy)
         {
             audit.incoming = Incoming::Idle;
@@ -359,9 +371,11 @@ impl Recovery<'_> {
     fn start_check(&mut self, peer: &BareJid, audit: &mut Audit) {
         audit.starts_at = Some(self.now.mono + INTERVAL);
         audit.started_at = Some(self.now.mono);
+        let follows_loss = audit.ledger.must_check || audit.ledger.must_compare;
         self.compare_all_if_due(peer, audit);
         let now = self.now.mono;
-        if std::mem::take(&mut audit.follows_sync) && self.audits().next_file_retry <= now {
+        if audit.follows_sync && (follows_loss || self.audits().next_file_retry <= now) {
+            audit.follows_sync = false;
             self.audits().next_file_retry = now + MIN_INTERVAL;
             self.room.files().retry_lost_files();
         }

@@ -10,6 +10,7 @@ use warren_model::gcra::Rate;
 use warren_model::{LogKind, LogRow, Seq, UnixMs};
 
 use super::{Gate, Purpose, Recovery};
+use crate::federation::repair::MAX_WITHDRAWALS;
 use crate::payload::Payload;
 use crate::state::{DecodedRow, RoomInfo};
 
@@ -103,7 +104,7 @@ impl Recovery<'_> {
             }
             Request::Admissions => Some(Response::Equal),
             _ if !self.prepare_index() => None,
-            Request::Compare { range, digest, count, proofs, audit, keep, lost, .. } => {
+            Request::Compare { range, digest, count, proofs, audit, keep, lost, withdrawn, .. } => {
                 let recoveries = &mut self.room.peer_features.recoveries;
                 let limiter = recoveries.comparisons.entry(peer.domain().as_str().into()).or_default();
                 let ready_at = limiter.ready_at(COMPARISON_RATE);
@@ -125,8 +126,12 @@ impl Recovery<'_> {
                 let messages = self.archive_index().iter().rev().filter(|(_, item)| item.kind == LogKind::Message);
                 let newest_surplus = keep.and_then(|keep| messages.map(|(point, _)| *point).nth(keep));
                 let is_kept = |point, item: &Item| item.kind != LogKind::Message || Some(point) > newest_surplus;
+                let is_withdrawn = |point| withdrawn.iter().take(MAX_WITHDRAWALS).any(|range| range.contains(point));
                 let is_readable = |point, item: &Item| {
-                    readable.covers(point, item) && (!audit || is_audited(item)) && is_kept(point, item)
+                    readable.covers(point, item)
+                        && (!audit || is_audited(item))
+                        && is_kept(point, item)
+                        && (readable.is_unconditional(item) || !item.is_recovered || !is_withdrawn(point))
                 };
                 Some(describe_range(self.archive_index(), *range, (*digest, *count), is_readable, is_upstream))
             }

@@ -40,6 +40,7 @@ pub(super) struct Session {
     pub removals: VecDeque<(Seq, Archived)>,
     wants_admissions: bool,
     has_sent_proofs: bool,
+    withdrawn: Vec<Range>,
     steps: usize,
 
     request: Option<(u64, Request)>,
@@ -155,6 +156,7 @@ impl Recovery<'_> {
         if !session.has_sent_proofs {
             let start = if audit { since.max(self.audited_since(source)) } else { UnixMs(0) };
             session.ranges.push(Range(session.range.0.max((start, 0)), session.range.1));
+            session.withdrawn = self.withdrawn_ranges();
         }
         let is_compared = |item: &Item| !audit || item.kind == LogKind::Message;
         let (range, digest, count) = session.ranges.next_range(self.archive_index(), since, is_compared)?;
@@ -163,7 +165,8 @@ impl Recovery<'_> {
         let may_be_old = !audit || session.range == Range::ALL;
         let keep = self.room.info.config().retention.max_messages.filter(|_| may_be_old);
         let lost = proofs.is_some() && self.room.federation.lineage.was_recovered();
-        Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit, keep, lost })
+        let withdrawn = session.withdrawn.iter().copied().filter(|period| period.overlaps(range)).collect();
+        Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit, keep, lost, withdrawn })
     }
 
     /// The time of the oldest message that this room's retention would have kept.

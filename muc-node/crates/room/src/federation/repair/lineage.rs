@@ -15,7 +15,7 @@ const MAX_EPOCHS: usize = 64;
 /// For one site. The shortest is forgotten first.
 const MAX_PAST_ADMISSIONS: usize = 8;
 /// Beyond this, the oldest periods are merged.
-const MAX_WITHDRAWALS: usize = 16;
+pub(in crate::federation) const MAX_WITHDRAWALS: usize = 16;
 
 /// The end of the log at the moment when a site was permitted to take part.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
@@ -49,8 +49,6 @@ pub(in crate::federation) struct PastAdmission {
 /// The state of the recovered messages that a site may have had, after both have forgotten when it was admitted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Doubt {
-    /// The site has had nothing from before the start of this log. What it gets later proves no admission.
-    Unproven,
     /// The site first asked for them at this time.
     Withheld(UnixMs),
     Released,
@@ -163,6 +161,13 @@ impl Lineage {
         self.earlier.get(peer.domain().as_str()).cloned().unwrap_or_default()
     }
 
+    /// Whether the log has an entry after `seq` from a period in which the site of `peer` was not permitted.
+    pub(super) fn was_excluded_after(&self, peer: &BareJid, seq: Seq) -> bool {
+        let Some(admission) = self.admission(peer) else { return false };
+        let mut periods = self.earlier.get(peer.domain().as_str()).into_iter().flatten();
+        periods.any(|period| seq < period.positions.end && period.positions.end <= admission.head)
+    }
+
     pub(in crate::federation) fn admission_times(&self) -> BTreeMap<Box<str>, UnixMs> {
         self.admissions.iter().map(|(site, admission)| (site.clone(), admission.since())).collect()
     }
@@ -187,27 +192,16 @@ impl Lineage {
 
     /// Records that the room withholds recovered messages from a site only because neither knows its admission.
     pub(in crate::federation) fn withhold(&mut self, site: &str, now: UnixMs) {
-        if self.was_recovered && (!self.doubts.contains_key(site) || self.is_unproven(site)) {
+        if self.was_recovered && !self.doubts.contains_key(site) {
             self.doubts.insert(site.into(), Doubt::Withheld(now));
             self.has_changed = true;
         }
     }
 
-    pub(in crate::federation) fn mark_unproven(&mut self, site: &str) {
-        if !self.doubts.contains_key(site) {
-            self.doubts.insert(site.into(), Doubt::Unproven);
-            self.has_changed = true;
-        }
-    }
-
-    pub(in crate::federation) fn is_unproven(&self, site: &str) -> bool {
-        self.doubts.get(site) == Some(&Doubt::Unproven)
-    }
-
     pub(in crate::federation) fn withheld_at(&self, peer: &BareJid) -> Option<UnixMs> {
         match self.doubts.get(peer.domain().as_str())? {
             Doubt::Withheld(at) => Some(*at),
-            Doubt::Unproven | Doubt::Released => None,
+            Doubt::Released => None,
         }
     }
 
@@ -364,9 +358,9 @@ impl Lineage {
         Some(seq) <= self.local_through || is_for_upstream && self.withdrawn.iter().any(is_within)
     }
 
-    /// The first position of the latest period in which this copy was withdrawn.
-    pub(in crate::federation) fn last_withdrawal(&self) -> Option<Seq> {
-        self.withdrawn.last().map(|(first, _)| *first)
+    /// The first position of each period in which this copy was withdrawn, oldest first.
+    pub(in crate::federation) fn withdrawals(&self) -> impl Iterator<Item = Seq> {
+        self.withdrawn.iter().map(|(first, _)| *first)
     }
 
     /// Decodes a sequence id. Returns `None` if it belongs to another room, or to a destroyed room of the same address.

@@ -232,7 +232,9 @@ impl Positions<'_> {
         let Self { topology, peer, .. } = self;
         let user = user.filter(|user| topology.policy().may_vouch(peer, user));
         let occupant = user.and_then(|user| topology.occupant_via_other_peer(peer, user));
-        let evidence = [self.acked(), topology.state.seen.first_from(peer), occupant.map(|it| it.first_join_seq)];
+        let written = topology.state.seen.first_from(peer);
+        let written = written.filter(|seq| !topology.state.lineage.was_excluded_after(peer, *seq));
+        let evidence = [self.acked(), written, occupant.map(|it| it.first_join_seq)];
         Some(evidence.into_iter().flatten().min()?.min(self.before_history()))
     }
 
