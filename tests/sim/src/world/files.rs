@@ -134,18 +134,21 @@ impl World {
         self.schedule_in(POLL_INTERVAL, Event::Files);
     }
 
-    /// Whether `site` has the file's message, and no site on the way there can have lost the file.
-    fn must_have(&self, site: usize, file: &File) -> bool {
-        self.plan.tree.route(file.origin, site).into_iter().chain([file.origin]).all(|hop| {
-            let record = &self.history.sites[hop];
-            (hop == site || !record.tail_lost) && record.log.iter().any(|it| it.kind == EntryKind::Message(file.token))
-        })
+    /// Whether a loss of data explains why `site` lacks the file.
+    fn is_lost_for(&self, site: usize, file: &File) -> bool {
+        let tree = &self.plan.tree;
+        let is_complete = |site| {
+            self.read_file(site, file.id, Variant::Original).is_some_and(|(row, _)| row.state == FileState::Complete)
+        };
+        let mut route = tree.route(file.origin, site).into_iter().chain([file.origin]);
+        route.any(|hop| hop != site && self.history.sites[hop].tail_lost)
+            && (file.is_large || !self.history.has_administrators || !tree.sites().any(is_complete))
     }
 
     pub(super) fn check_final_files(&mut self) {
         for file in &self.files.posted {
             for site in self.plan.tree.others(file.origin) {
-                if !self.must_have(site, file) {
+                if self.history.sites[site].log.iter().all(|it| it.kind != EntryKind::Message(file.token)) {
                     continue;
                 }
                 let row = self.read_file(site, file.id, Variant::Original).map(|(row, _)| row);
@@ -160,6 +163,8 @@ impl World {
                 });
                 if is_correct {
                     self.file_copies += 1;
+                } else if self.is_lost_for(site, file) {
+                    self.history.has_lost_file = true;
                 } else {
                     let File { id, token, origin, .. } = file;
                     let state = row.map(|row| (row.state, Variant::ALL.map(|variant| row.received(variant))));

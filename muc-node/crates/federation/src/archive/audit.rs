@@ -110,6 +110,13 @@ impl Ledger {
         is_first || is_out_of_step
     }
 
+    /// Starts afresh if the peer is a new room, without telling it of a loss.
+    pub fn forget_other_session(&mut self, session: Option<RoomInstance>) {
+        if self.session != session {
+            *self = Self { issued: self.issued, ..Self::default() };
+        }
+    }
+
     /// Records that this room has lost entries.
     pub fn on_loss(&mut self, now: UnixMs) {
         self.intact_since = self.intact_since.map(|since| since.max(now));

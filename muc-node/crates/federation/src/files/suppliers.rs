@@ -36,6 +36,10 @@ impl Download {
         let response = self.search.absences.get(&self.source);
         !self.search.is_mutual && matches!(response, Some(Absence::Waiting | Absence::OnRequest))
     }
+
+    fn is_absent_at_source(&self) -> bool {
+        self.search.absences.contains_key(&self.source) && !self.is_on_its_way()
+    }
 }
 
 /// The search for a peer that has one file.
@@ -115,19 +119,18 @@ impl<S: Default> Suppliers<'_, S> {
         self.relays_of(download).any(|relay| relay == peer)
     }
 
-    /// The further peers that may have the file. While a downstream source is merely unreachable, none of them has it.
+    /// The further peers that may have received the file from a site that has since failed, or lost it.
     fn holders_of<'a>(&'a self, download: &'a Download) -> impl Iterator<Item = &'a BareJid> {
-        let Download { source, search, .. } = download;
         let recovery = self.policy.site.recovery.as_ref();
         let is_worthwhile = recovery.is_some()
-            || !download.is_on_its_way()
-                && (search.absences.contains_key(source) || self.policy.is_uplink_candidate(source));
+            || download.is_absent_at_source()
+            || self.policy.primary().is_some_and(|hub| self.peering_up(hub).is_none());
         let peers = is_worthwhile.then(|| self.sources.iter().chain(self.peerings.keys())).into_iter().flatten();
         peers.filter(move |peer| {
             let is_trusted = recovery.is_some_and(|recovery| recovery.trusted.contains(peer.domain().as_str()));
             // A request reveals the file's id, which is all that a download needs.
             (is_trusted || download.row().manifest.is_some() && self.access.may_obtain(peer, download.row()))
-                && !search.corrupt.contains(*peer)
+                && !download.search.corrupt.contains(*peer)
         })
     }
 
@@ -167,7 +170,10 @@ impl<S: Default> Suppliers<'_, S> {
     /// Judges the responses of a round. Returns `None` if nobody could be asked.
     pub fn next_round(&self, download: &Download) -> Option<NextRound> {
         let search = &download.search;
-        if !download.is_on_its_way() && !search.has_read_origin {
+        // Only a standby or a loss of data gives a file a route beside an unreachable source.
+        let has_other_routes = self.policy.is_in_standby_fleet() || self.policy.site.recovery.is_some();
+        if !search.has_read_origin && (download.is_absent_at_source() || has_other_routes && !download.is_on_its_way())
+        {
             return Some(NextRound::ReadOrigin);
         }
         if search.absences.is_empty() {

@@ -43,8 +43,8 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_federation::sharing::terms::Assembly;
-use warren_federation::sharing::{MAX_ID_CHARS, Signal, Source, copy, element, presence, truncate, version_of};
-use warren_federation::{Control, CopyKind, Fmuc, Record, Retry, Shares, Version, wire};
+use warren_federation::sharing::{MAX_ID_CHARS, Signal, Source, element, presence, truncate, version_of};
+use warren_federation::{Control, Fmuc, Record, Retry, Shares, Version, wire};
 use warren_model::RecordRow;
 use warren_model::conversation::is_conversation;
 use warren_xmpp::{El, Kind, Stanza};
@@ -204,12 +204,6 @@ impl Sharing<'_> {
                     self.room.offers().handle_versioned_copy(peer);
                 }
                 self.room.offers().handle_report(peer, version);
-                let offer = self.room.peer_features.offers.by_copy.get(peer);
-                if offer.is_some_and(|offer| offer.has_ended() && !offer.keeps_copy)
-                    && copy::kind_at(peer, self.room.info.site()) == CopyKind::Invited
-                {
-                    self.room.recovery().end_audit(peer);
-                }
             }
             Signal::Newer(objection) => self.handle_objection(peer, version, objection),
             Signal::Restrict(part) => self.handle_restriction(peer, version, part),

@@ -55,12 +55,8 @@ impl PeerFeature<'_, Transfers> {
             Step::Fail(failure) => self.fail_download(id, failure),
             _ if supplier.is_none() => self.end_round(id),
             Step::Reserve(variant) => self.reserve_variant(&supplier?, id, variant),
-            Step::Fetch(mut wanted) => {
+            Step::Fetch(wanted) => {
                 let peer = supplier?;
-                // A peer that is not on the file's route must not fetch it for this site's user.
-                if !self.suppliers().is_relay(&peer, download) {
-                    wanted.demand = Demand::Automatic;
-                }
                 if download.supplier != peer {
                     self.state.cancel(id);
                     self.state.pending.downloads.get_mut(&id)?.supplier.clone_from(&peer);
@@ -206,17 +202,14 @@ impl PeerFeature<'_, Transfers> {
     fn handle_absence(&mut self, peer: &BareJid, get: &Get, absence: Absence) {
         // A replica attaches a file when its message comes back, which a backlog delays.
         let may_be_early = self.room.delivery.is_syncing(peer);
-        let is_relay = self.state.pending.downloads.get(&get.id).is_some_and(|it| self.suppliers().is_relay(peer, it));
         let transfers = &mut *self.state;
         transfers.cancel(get.id);
         let Some(download) = transfers.pending.downloads.get_mut(&get.id) else { return };
-        if is_relay && download.demand > get.demand {
+        if download.demand > get.demand {
             // A user has asked in the meantime, which may change the response.
             return;
         }
-        if is_relay {
-            download.demand = download.demand.min(Demand::User);
-        }
+        download.demand = download.demand.min(Demand::User);
         let absence = if absence == Absence::Unknown && may_be_early { Absence::Waiting } else { absence };
         download.search.absences.insert(peer.clone(), absence);
     }

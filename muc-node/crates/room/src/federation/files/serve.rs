@@ -93,7 +93,12 @@ impl PeerFeature<'_, Transfers> {
         let requester = self.state.requesters.get_mut(key);
         let Some(requester) = requester.filter(|requester| requester.read == Some(read)) else { return };
         requester.read = None;
-        let Some(Request::Get(get)) = requester.queue.pop_front() else { return };
+        let Some(Request::Get(mut get)) = requester.queue.pop_front() else { return };
+        // This room could fetch the file only from the peer that asks.
+        let is_from_source = file.as_ref().is_some_and(|file| file.source.as_ref() == Some(peer));
+        if is_from_source {
+            get.demand = Demand::Automatic;
+        }
         // A recovery or a reflection may still bring the file's message.
         let site = self.room.info.site();
         let is_expected = file.is_none()
@@ -102,6 +107,9 @@ impl PeerFeature<'_, Transfers> {
         match file.as_ref().map_or(Some(missing), |file| absence(file, &get)) {
             None => self.send_block(peer, &get, file, data),
             Some(_) if changed.contains(&get.id) => requester.queue.push_front(Request::Get(get)),
+            Some(Absence::OnRequest) if is_from_source => {
+                self.send_file_signal(peer, *lane, &Signal::Response(get.number, Response::Absent(Absence::Unknown)));
+            }
             Some(mut absence) => {
                 if let (Absence::Waiting, Some(file)) = (absence, file) {
                     if requester.awaited.len() >= MAX_AWAITED_FILES {

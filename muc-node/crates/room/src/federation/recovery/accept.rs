@@ -46,7 +46,7 @@ impl Recovery<'_> {
         entries: Vec<Archived>,
     ) {
         let head = self.room.log.head();
-        let subject = self.room.log.subject().map(|subject| subject.row.seq);
+        let mut subject = self.room.log.subject().map(|subject| subject.row.seq);
         for mut entry in entries {
             let key = key_of(&entry.id, &entry.by);
             if let Some((_, item)) = self.archive_index().get(key) {
@@ -64,6 +64,9 @@ impl Recovery<'_> {
                 Ok(content) => {
                     pull.allowance.count_entry(entry.xml.len());
                     let is_late = self.is_late(source, &entry);
+                    if is_late {
+                        self.show_changed_subject(&mut subject);
+                    }
                     let logged = self.log_recovered(source, &entry, &content, is_late);
                     if injected(self.room.hooks.faults().recovered_twice) {
                         entry.id = format!("{}-2", entry.id).into();
@@ -96,7 +99,14 @@ impl Recovery<'_> {
         room.outbox.persist(Row::Record(room.log.order().to_record()));
         room.log.trim_history(&room.info);
         pull.save(source, &mut room.outbox);
-        if room.log.subject().map(|subject| subject.row.seq) != subject {
+        self.show_changed_subject(&mut subject);
+    }
+
+    /// `shown` is the position of the subject that the occupants have.
+    fn show_changed_subject(&mut self, shown: &mut Option<Seq>) {
+        let room = &mut *self.room;
+        let current = room.log.subject().map(|subject| subject.row.seq);
+        if std::mem::replace(shown, current) != current {
             room.info.persist(&room.log, &mut room.outbox);
             self.show_recovered_subject();
         }

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::archive::{Check, CheckId, Key, Ledger, Point, Range, Signal};
-use warren_federation::{ArchiveStatus, PeeringEvent, Record};
+use warren_federation::sharing::copy;
+use warren_federation::{ArchiveStatus, CopyKind, PeeringEvent, Record};
 use warren_model::backoff::Backoff;
 use warren_model::{LogRow, PeeringState, RecordRow, Seq, UnixMs};
 
@@ -183,11 +184,11 @@ impl Recovery<'_> {
         }
     }
 
-    /// Called when `peer` is deleted on purpose. A later room at its address has lost nothing.
-    pub(in crate::federation) fn end_audit(&mut self, peer: &BareJid) {
-        if self.audits().peers.remove(peer).is_some() {
-            Ledger::delete(peer, &mut self.room.outbox);
-        }
+    /// Whether a withdrawal may have deleted the room `peer`. A later room at its address has lost nothing.
+    fn may_have_been_deleted(&self, peer: &BareJid) -> bool {
+        self.room.peer_features.offers.has_copy(peer)
+            && copy::kind_at(peer, self.room.info.site()) == CopyKind::Invited
+            && !self.room.federation.lineage.past_admissions(peer).is_empty()
     }
 
     pub(in crate::federation) fn schedule_audit(&mut self, peer: &BareJid, sync: SyncStart) {
@@ -197,6 +198,9 @@ impl Recovery<'_> {
         let now = self.now;
         let intact_since = self.audits().intact_since(peer);
         self.with_audit(peer, |this, audit| {
+            if this.may_have_been_deleted(peer) {
+                audit.ledger.forget_other_session(sync.session);
+            }
             audit.ledger.intact_since = intact_since;
             audit.follows_sync = true;
             let room = &mut *this.room;

@@ -36,6 +36,10 @@ pub(crate) struct Offers {
 }
 
 impl Offers {
+    pub(in crate::federation) fn has_copy(&self, room: &BareJid) -> bool {
+        self.by_copy.contains_key(room)
+    }
+
     pub(in crate::federation) fn restore(rows: &[RecordRow]) -> Self {
         Self {
             by_copy: Offer::restore(rows).collect(),
