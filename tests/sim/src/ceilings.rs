@@ -13,10 +13,12 @@ const MAX_LATE_DELIVERIES_PER_THOUSAND: u64 = 5;
 /// Why two sites may differ at the end of a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Excuse {
-    /// A site lacks a file after a loss on its route, and no site has the file, or only a user would fetch it.
+    /// A site lacks a file after a loss on its route, and its origin has lost the file, or only a user would fetch it.
     FileLost,
     /// A replica and its primary room lack each other's messages after a loss, because they have no audit.
     Replica,
+    /// The audit has delivered messages from before a withdrawal, because a sync starts at the latest admission.
+    RepairAfterWithdrawal,
     /// A shared room was lost with the store of its source site, and no recovery has restored it.
     SourceLost,
     /// The subjects differ after a loss. The audit does not cover them.
@@ -30,7 +32,7 @@ impl Excuse {
     fn ceiling_percent(self) -> u64 {
         match self {
             Self::Replica | Self::SubjectAfterLoss | Self::SubjectWithWrongClock => 3,
-            Self::FileLost => 4,
+            Self::FileLost | Self::RepairAfterWithdrawal => 4,
             Self::SourceLost => 16,
         }
     }

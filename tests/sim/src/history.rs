@@ -364,6 +364,6 @@ pub struct History {
     pub end: Micros,
     /// Errors that the simulator detected during the run. The checker reports each of them as a violation.
     pub errors: Vec<String>,
-    /// See [`crate::ceilings::Excuse::FileLost`].
-    pub has_lost_file: bool,
+    /// The differences that the simulator excused during the run.
+    pub excuses: crate::ceilings::Excuses,
 }

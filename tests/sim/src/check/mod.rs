@@ -23,7 +23,7 @@ mod visits;
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::ceilings::{Excuse, Excuses};
+use crate::ceilings::Excuses;
 use crate::coverage::Coverage;
 use crate::history::{Entry, EntryKind, History, Token};
 use crate::names::Domain;
@@ -75,9 +75,7 @@ pub fn check(history: &History) -> Findings {
     for error in &history.errors {
         findings.add("error during the run", error.clone());
     }
-    if history.has_lost_file {
-        findings.excuses.record(Excuse::FileLost);
-    }
+    findings.excuses.add(&history.excuses);
     recovery::check(history, &mut findings);
     fleet::check(history, &mut findings);
     shared::check(history, &mut findings);

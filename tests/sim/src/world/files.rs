@@ -9,6 +9,7 @@ use warren_xmpp::{El, Kind, Stanza, ns};
 
 use super::World;
 use super::queue::Event;
+use crate::ceilings::Excuse;
 use crate::history::{EntryKind, Token};
 use crate::names::{Domain, MS, Micros, SEC, room};
 use crate::plan::Plan;
@@ -142,7 +143,7 @@ impl World {
         };
         let mut route = tree.route(file.origin, site).into_iter().chain([file.origin]);
         route.any(|hop| hop != site && self.history.sites[hop].tail_lost)
-            && (file.is_large || !self.history.has_administrators || !tree.sites().any(is_complete))
+            && (file.is_large || !self.history.has_administrators || !is_complete(file.origin))
     }
 
     pub(super) fn check_final_files(&mut self) {
@@ -164,7 +165,7 @@ impl World {
                 if is_correct {
                     self.file_copies += 1;
                 } else if self.is_lost_for(site, file) {
-                    self.history.has_lost_file = true;
+                    self.history.excuses.record(Excuse::FileLost);
                 } else {
                     let File { id, token, origin, .. } = file;
                     let state = row.map(|row| (row.state, Variant::ALL.map(|variant| row.received(variant))));

@@ -13,7 +13,9 @@ use super::World;
 use super::disaster::Disaster;
 use super::finish::read_entries;
 use super::queue::{Event, Pid};
+use crate::ceilings::Excuse;
 use crate::history::fleet::FinalRecovery;
+use crate::history::shared::Access;
 use crate::names::{Domain, MS, Micros, SEC};
 use crate::swarm::{RecoveryPlan, StoreLoss};
 
@@ -118,7 +120,15 @@ impl World {
         for peering in processes.flat_map(|process| process.node.peerings()) {
             let status = peering.archive;
             self.repaired += status.repaired;
-            if status.missing > 0 || status.withheld_at.is_some() || status.repaired > 0 && !has_standby {
+            let is_repair_needless = status.repaired > 0 && !has_standby;
+            let was_withdrawn = self.history.shared.iter().any(|room| {
+                peering.room.as_str().starts_with(room.plan.name())
+                    && room.access.iter().any(|change| change.access != Access::Granted)
+            });
+            if is_repair_needless && was_withdrawn {
+                self.history.excuses.record(Excuse::RepairAfterWithdrawal);
+            }
+            if status.missing > 0 || status.withheld_at.is_some() || is_repair_needless && !was_withdrawn {
                 self.history
                     .errors
                     .push(format!("{} differs from {} without a loss: {status:?}", peering.room, peering.peer));

@@ -291,6 +291,11 @@ fn swarm_seeds_with_people_pass() {
         (1_799_400_256, "a relay loses a copy's messages that it has acknowledged, but not passed on"),
         (1_798_900_000_133, "the ships have messages from the standby that the hub has refused"),
         (1_798_900_000_139, "a rebuilt site restarts before its first sync"),
+        (1_798_950_000_021, "a room that seeks a large file asks a peer that is not on the file's route"),
+        (1_798_950_000_147, "a source misses the confirmation that a withdrawn copy was deleted"),
+        (1_798_950_000_164, "a page of late messages contains a new subject"),
+        (1_798_960_000_084, "the hub bans a user whose messages a ship has sent only to the standby"),
+        (1_798_960_000_119, "a ship recovers a copy whose source has another room of that name"),
     ] {
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
         assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");

@@ -88,6 +88,8 @@ pub(crate) struct SharingState {
     move_request: Retry,
     /// Whether the source has confirmed this copy's offer since the room was loaded, so that no restore lies between.
     has_heard_source: bool,
+    /// The latest offer from the source's address was that of another room.
+    has_refused_source: bool,
     has_announced_restore: bool,
     /// A recovering source ignores this copy's joins until its next offer.
     has_sent_state: bool,

@@ -33,6 +33,8 @@ enum Omission {
     /// The room would not have kept it.
     Unwanted,
     Untrusted,
+    /// Its author is banned, or not a member.
+    Forbidden,
     Invalid,
 }
 
@@ -82,12 +84,18 @@ impl Recovery<'_> {
                         }
                     }
                 }
-                Err(Omission::Untrusted) if entry.state == State::Intact => self.count_missing(pull, session, key),
+                // The room has lost nothing since that time, so it would have refused the message by any route.
+                Err(Omission::Forbidden) if !pull.is_called() && self.is_intact_at(source, entry.time) => {
+                    self.store_refusal(source, (entry.time, key));
+                }
+                Err(Omission::Untrusted | Omission::Forbidden) if entry.state == State::Intact => {
+                    self.count_missing(pull, session, key)
+                }
                 Err(Omission::Invalid) if pull.is_called() => {
                     pull.fail("some of its messages are malformed, or too large for this site");
                 }
                 Err(Omission::Invalid) => self.count_missing(pull, session, key),
-                Err(Omission::Unwanted | Omission::Untrusted) => {}
+                Err(Omission::Unwanted | Omission::Untrusted | Omission::Forbidden) => {}
             }
         }
         if self.room.log.head() == head {
@@ -114,11 +122,16 @@ impl Recovery<'_> {
 
     /// Whether the occupants are to get the entry like any delayed message. They may have seen one that the site has lost.
     fn is_late(&self, source: &BareJid, entry: &Archived) -> bool {
-        let intact_since = self.room.peer_features.recoveries.audits.intact_since(source);
         entry.state == State::Intact
             && !entry.subject
             && entry.by != *self.room.info.jid()
-            && intact_since.is_some_and(|since| entry.time >= since.max(self.now.wall.minus(MAX_LATE_AGE)))
+            && entry.time >= self.now.wall.minus(MAX_LATE_AGE)
+            && self.is_intact_at(source, entry.time)
+    }
+
+    /// Whether `time` follows this room's latest loss.
+    fn is_intact_at(&self, source: &BareJid, time: UnixMs) -> bool {
+        self.room.peer_features.recoveries.audits.intact_since(source).is_some_and(|since| time >= since)
     }
 
     /// Returns the content to log. Applies the removals that this room knows of, and the source does not.
@@ -183,9 +196,10 @@ impl Recovery<'_> {
         let privileges =
             presence::remote_privileges(self.room.view(), source, author.unwrap_or(source), Privileges::default());
         let is_speech = entry.state == State::Intact && (entry.subject || !entry.nick.is_empty());
-        if !self.topology().source_speaks_for(source, &entry.by, author)
-            || is_speech && !privileges.is_ok_and(|it| it.role >= Role::Participant)
-        {
+        if !self.topology().source_speaks_for(source, &entry.by, author) {
+            return Err(Omission::Untrusted);
+        }
+        if is_speech && privileges.map_err(|_| Omission::Forbidden)?.role < Role::Participant {
             return Err(Omission::Untrusted);
         }
         let is_holder =

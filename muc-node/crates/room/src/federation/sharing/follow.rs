@@ -119,6 +119,7 @@ impl Sharing<'_> {
         // that address must not become the owner of an open one.
         if !is_same_room && (self.room.info.config().members_only || offer.is_for_all_sites()) {
             self.detach(Detachment::Lost);
+            self.room.federation.sharing.has_refused_source = true;
             return Err(OTHER_ORIGIN);
         }
         if self.lifts_local_restriction(&source, &offer) {
@@ -161,6 +162,7 @@ impl Sharing<'_> {
             source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(old.last_invitation, u64::max);
         });
         self.room.federation.sharing.has_heard_source = true;
+        self.room.federation.sharing.has_refused_source = false;
         self.room.offers().send_signal(peer, Some(id), sharing::accepted());
         if part.is_incomplete {
             self.room.offers().keep_copies();

@@ -362,6 +362,9 @@ impl Sharing<'_> {
             if source.is_withdrawn {
                 return Gate::Closed(NOT_SHARED);
             }
+            if self.room.federation.sharing.has_refused_source && source.room == *peer {
+                return Gate::Closed("the original room is gone, and another room has its name");
+            }
             // A restored copy may still admit members whom its source has removed.
             let is_standby = info.site().peers.values().any(warren_model::PeerConfig::is_primary);
             let is_in_use =
