@@ -64,7 +64,7 @@ pub struct Download {
     /// The peer that was asked last.
     pub supplier: BareJid,
     pub search: Search,
-    /// The file was lost, and a recovery may have found it.
+    /// The file was unavailable. One round shows whether it still is.
     pub is_retry: bool,
     /// The file was too large for an earlier bearer, so other sites may have stopped asking for it.
     pub was_too_large: bool,

@@ -187,7 +187,7 @@ impl<S: Default> Suppliers<'_, S> {
             NextRound::Retry(awaited)
         } else if relays_with(Some(&Absence::Unknown)).next().is_none() {
             NextRound::Fail(TransferFailure::FailedAtPeer)
-        } else if search.unknown_rounds + 1 >= MAX_UNKNOWN_ROUNDS {
+        } else if download.is_retry || search.unknown_rounds + 1 >= MAX_UNKNOWN_ROUNDS {
             NextRound::Fail(TransferFailure::UnknownToPeer)
         } else {
             NextRound::Retry(awaited)

@@ -260,11 +260,11 @@ impl Fleet {
             let is_cut = |other: usize| self.network.outages.contains_key(&(site.min(other), site.max(other)));
             self.peers_of(site).any(|other| domain(other) == peer && is_cut(other))
         };
-        let is_settled = |(peer, source): (&Box<str>, &SourceProgress)| {
-            source.untrusted == 0 && (source.state.is_final() || is_absent(peer))
-        };
+        let is_settled =
+            |peer: &str, source: &SourceProgress| source.untrusted == 0 && (source.state.is_final() || is_absent(peer));
         let record = self.network.sites[site].nodes().find_map(warren_node::Node::recovery);
-        if record.is_some_and(|it| it.ended.is_none() && !it.sources.is_empty() && it.sources.iter().all(is_settled)) {
+        let open = record.filter(|it| it.ended.is_none() && !it.sources.is_empty());
+        if open.is_some_and(|it| it.sources.iter().all(|(peer, source)| is_settled(peer, source))) {
             self.network.admin(site, Command::EndRecovery).unwrap();
         }
     }

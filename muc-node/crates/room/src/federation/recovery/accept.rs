@@ -89,7 +89,7 @@ impl Recovery<'_> {
                     self.store_refusal(source, (entry.time, key));
                 }
                 Err(Omission::Untrusted | Omission::Forbidden) if entry.state == State::Intact => {
-                    self.count_missing(pull, session, key)
+                    self.count_missing(pull, session, key);
                 }
                 Err(Omission::Invalid) if pull.is_called() => {
                     pull.fail("some of its messages are malformed, or too large for this site");
