@@ -107,9 +107,7 @@ impl<S: Default> Suppliers<'_, S> {
         let source = &download.source;
         let upstream = policy.uplink_candidates().find(|room| policy.is_uplink_candidate(source) && is_joined(room));
         let towards_origin = download.search.origin.iter().flat_map(move |origin| {
-            self.peerings
-                .keys()
-                .filter(move |peer| policy.may_relay_ids_of(peer, origin) || policy.is_standby_pair(peer))
+            self.neighbours().filter(move |peer| policy.may_relay_ids_of(peer, origin) || policy.is_standby_pair(peer))
         });
         let relays = upstream.into_iter().chain([source]).chain(self.policy.primary()).chain(towards_origin);
         relays.filter(|peer| self.access.exchanges_files_with(peer))
@@ -125,7 +123,7 @@ impl<S: Default> Suppliers<'_, S> {
         let is_worthwhile = recovery.is_some()
             || download.is_absent_at_source()
             || self.policy.primary().is_some_and(|hub| self.peering_up(hub).is_none());
-        let peers = is_worthwhile.then(|| self.sources.iter().chain(self.peerings.keys())).into_iter().flatten();
+        let peers = is_worthwhile.then(|| self.sources.iter().chain(self.neighbours())).into_iter().flatten();
         peers.filter(move |peer| {
             let is_trusted = recovery.is_some_and(|recovery| recovery.trusted.contains(peer.domain().as_str()));
             // A request reveals the file's id, which is all that a download needs.
@@ -180,7 +178,10 @@ impl<S: Default> Suppliers<'_, S> {
             return None;
         }
         let relays_with = |response| self.relays_of(download).filter(move |it| search.absences.get(*it) == response);
-        let awaited: BTreeSet<_> = relays_with(None).chain(relays_with(Some(&Absence::Waiting))).cloned().collect();
+        // Ships do not return to a standby while it reaches the hub.
+        let is_standing_by = self.policy.primary().is_some_and(|hub| search.absences.contains_key(hub));
+        let unreachable = relays_with(None).filter(|_| !is_standing_by);
+        let awaited: BTreeSet<_> = unreachable.chain(relays_with(Some(&Absence::Waiting))).cloned().collect();
         Some(if relays_with(Some(&Absence::OnRequest)).next().is_some() {
             NextRound::OnRequest
         } else if !awaited.is_empty() {
@@ -201,6 +202,11 @@ impl<S: Default> Suppliers<'_, S> {
         let has_other_route =
             search.origin.as_ref() != Some(self.policy.room) && search.awaited.iter().any(|relay| relay != peer);
         !download.is_polling || has_other_route || !self.is_relay(peer, download)
+    }
+
+    /// The peers, except the upstream candidates that are not in use. A link to those must become idle.
+    fn neighbours(&self) -> impl Iterator<Item = &BareJid> {
+        self.peerings.keys().filter(|peer| !self.policy.is_uplink_candidate(peer) || self.peering_up(peer).is_some())
     }
 
     fn peering_up(&self, peer: &BareJid) -> Option<&Peering<S>> {

@@ -7,7 +7,7 @@ use jid::BareJid;
 use warren_model::recovery::SourceProgress;
 use warren_model::{
     FederationConfig, FilesConfig, FlavourHint, History, LogKind, PeerConfig, PeerRooms, RecoveryRequest, RoomConfig,
-    ServiceConfig, StandbyRole, Uplink, Vouch,
+    ServiceConfig, StandbyRole, UnixMs, Uplink, Vouch,
 };
 use warren_node::Input;
 use warren_node::admin::Command;
@@ -309,7 +309,7 @@ impl Fleet {
         }
     }
 
-    fn messages(&mut self, site: usize) -> Vec<Message> {
+    fn messages(&mut self, site: usize) -> Vec<(UnixMs, Message)> {
         let room: BareJid = room(site);
         if self.network.room_rows(site, &room).is_none() {
             return Vec::new();
@@ -319,18 +319,25 @@ impl Fleet {
             Payload::Message(message) => Some(message),
             _ => None,
         };
-        rows.filter_map(|row| decode(row.payload)).collect()
+        rows.filter_map(|row| Some((row.sent_at, decode(row.payload)?))).collect()
+    }
+
+    /// The times with which the sites have logged a message.
+    pub fn times_of(&mut self, number: usize) -> BTreeSet<UnixMs> {
+        let sites = 0..self.shape.sites();
+        let messages = sites.flat_map(|site| self.messages(site));
+        messages.filter(|(_, message)| number_of(message.id.as_deref()) == Some(number)).map(|(time, _)| time).collect()
     }
 
     /// The users' messages in a site's log, each with its number.
     pub fn stored(&mut self, site: usize) -> Vec<(usize, Message)> {
         let messages = self.messages(site).into_iter();
-        messages.filter_map(|message| Some((number_of(message.id.as_deref())?, message))).collect()
+        messages.filter_map(|(_, message)| Some((number_of(message.id.as_deref())?, message))).collect()
     }
 
     /// The numbers of the messages whose retraction or moderation is in a site's log.
     pub fn removals(&mut self, site: usize) -> Vec<usize> {
-        let target = |message: Message| {
+        let target = |(_, message): (UnixMs, Message)| {
             let content = Content::parse(&message.content).ok()?;
             Some(content.find("retract", ns::RETRACT)?.attr("id")?.into_owned())
         };

@@ -34,7 +34,7 @@ pub enum Excuse {
     Released,
     /// The same, because the site has lost its data, and its source has a backup from before the withdrawal.
     WithdrawalForgotten,
-    /// The same, because the site's source has lost its data, and a wrong clock has dated messages or the admission.
+    /// The site's source has lost its data, and a wrong clock has moved messages into the withdrawal or out of it.
     WrongClock,
     /// A rebuilt site lacks messages from before a withdrawal, because its rebuilt source knows only the latest admission.
     EarlierAdmission,
@@ -137,17 +137,26 @@ fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
         || !fleet.withheld_from(site).is_empty()
 }
 
+fn may_be_misdated(fleet: &Fleet, site: usize) -> bool {
+    !fleet.wrong_clocks.is_empty() && fleet.peers_of(site).any(|source| fleet.losses.contains(&source))
+}
+
+/// Whether the sites disagree on a message's time, or it precedes the messages of the withdrawal.
+fn is_misdated(fleet: &mut Fleet, number: usize) -> bool {
+    let times = fleet.times_of(number);
+    times.len() > 1 || times.first() < fleet.times_of(SECRETS[1]).last()
+}
+
 fn check_secrets(fleet: &mut Fleet, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
     let Some(site) = fleet.outsider else { return Ok(()) };
     let Some((number, _)) = fleet.stored(site).into_iter().find(|(number, _)| SECRETS.contains(number)) else {
         return Ok(());
     };
-    let mut sources = fleet.peers_of(site).filter(|source| fleet.losses.contains(source));
     let excuse = if fleet.released.contains(domain(site).as_str()) {
         Excuse::Released
     } else if fleet.losses.contains(&site) && fleet.peers_of(site).any(|source| fleet.restores.contains(&source)) {
         Excuse::WithdrawalForgotten
-    } else if !fleet.wrong_clocks.is_empty() && sources.next().is_some() {
+    } else if may_be_misdated(fleet, site) {
         Excuse::WrongClock
     } else {
         return fail("message leaked", format!("m{number} on site {site}"));
@@ -170,6 +179,9 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
             [] if must_be_removed => {}
             [] if has_forgotten_withdrawal && (FIRST_GREETING..SECRETS[0]).contains(number) => {
                 excuses.insert(Excuse::EarlierAdmission);
+            }
+            [] if is_outsider && may_be_misdated(fleet, site) && is_misdated(fleet, *number) => {
+                excuses.insert(Excuse::WrongClock);
             }
             [] => return fail("message missing", details),
             [(_, message)] if message.retracted.is_some() => {
@@ -198,14 +210,15 @@ fn check_silence(fleet: &Fleet) -> Result<(), Failure> {
 }
 
 /// A user whose site has kept its data gets each message. Only a restart may repeat one.
-fn check_shown(fleet: &Fleet, site: usize, kept: &Kept) -> Result<(), Failure> {
+fn check_shown(fleet: &mut Fleet, site: usize, kept: &Kept) -> Result<(), Failure> {
     if fleet.losses.contains(&site) {
         return Ok(());
     }
     let user = user(site, 0);
     let received = fleet.network.to_users.iter().filter(|it| it.head.to.as_ref().is_some_and(|to| to.as_str() == user));
     let shown: Vec<_> = received.filter_map(|stanza| number_of(stanza.head.id.as_deref())).collect();
-    for number in kept.messages.iter().filter(|it| **it < FIRST_GREETING && !kept.removals.contains(it)) {
+    let stored: BTreeSet<_> = fleet.stored(site).into_iter().map(|(number, _)| number).collect();
+    for number in stored.iter().filter(|it| **it < FIRST_GREETING && !kept.removals.contains(it)) {
         match shown.iter().filter(|other| *other == number).count() {
             0 => return fail("message not shown", format!("m{number} on site {site}")),
             2.. if !fleet.restarts.contains(&site) => {

@@ -126,3 +126,10 @@ fn recovered_message_proves_no_admission() {
     check(Star, &[Withdraw, Rebuild(2), Rebuild(0)]);
     check(Star, &[Withdraw, Rebuild(2), Recover(2), Wait(20_938), Rebuild(0)]);
 }
+
+#[test]
+fn standby_relays_no_message_of_a_withdrawal_from_the_hub_s_backlog() {
+    check(Standby, &[Withdraw, Cut(3, 0), Restore(1), Wait(76_892)]);
+    let loss = [Withdraw, Isolate(0), Rebuild(1), Recover(1), Wait(131_653)];
+    check(Standby, &[&loss[..], &[Heal(0), Restore(3), Wait(581), Isolate(0), Wait(400_000)]].concat());
+}

@@ -33,7 +33,7 @@ enum Omission {
     /// The room would not have kept it.
     Unwanted,
     Untrusted,
-    /// Its author is banned, or not a member.
+    /// Its author is banned or not a member, or its site may not speak for that user.
     Forbidden,
     Invalid,
 }
@@ -196,8 +196,11 @@ impl Recovery<'_> {
         let privileges =
             presence::remote_privileges(self.room.view(), source, author.unwrap_or(source), Privileges::default());
         let is_speech = entry.state == State::Intact && (entry.subject || !entry.nick.is_empty());
-        if !self.topology().source_speaks_for(source, &entry.by, author) {
+        if !self.topology().source_speaks_for(source, &entry.by, None) {
             return Err(Omission::Untrusted);
+        }
+        if author.is_some_and(|author| !self.policy().may_vouch(source, author)) {
+            return Err(Omission::Forbidden);
         }
         if is_speech && privileges.map_err(|_| Omission::Forbidden)?.role < Role::Participant {
             return Err(Omission::Untrusted);

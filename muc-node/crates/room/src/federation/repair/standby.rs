@@ -9,6 +9,7 @@ use warren_model::{LogKind, Seq};
 use warren_xmpp::El;
 
 use super::{Repair, gap_notices};
+use crate::federation::Topology;
 use crate::federation::sequence::{self, Claims};
 use crate::notice;
 use crate::payload::Payload;
@@ -28,6 +29,18 @@ impl Covered {
             _ => return false,
         };
         self.0.get(origin).is_some_and(|newest| logged.row.seq <= *newest) && !gap_notices::has_report(logged)
+    }
+}
+
+impl Topology<'_> {
+    /// On the standby: whether `logged` is a message from before the hub admitted the site of `peer`. That
+    /// site can join before the hub's backlog arrives.
+    pub(in crate::federation) fn precedes_admission(self, peer: &BareJid, logged: &DecodedRow) -> bool {
+        let row = &logged.row;
+        row.kind == LogKind::Message
+            && self.info.primary().is_some_and(|hub| row.ingress.as_ref() == Some(hub))
+            && !self.policy().shares_archive(peer)
+            && self.state.lineage.admission(peer).is_some_and(|it| logged.written_at() < it.since())
     }
 }
 

@@ -55,7 +55,7 @@ impl Sequence<'_> {
 
     pub(super) fn send_row_to_peer(&mut self, peer: &BareJid, logged: &Arc<DecodedRow>) {
         let row = &logged.row;
-        if self.room.federation.peer_already_has(peer, logged) {
+        if self.room.federation.peer_already_has(peer, logged) || self.topology().precedes_admission(peer, logged) {
             return;
         }
         match (&logged.payload, &row.jid) {

@@ -121,7 +121,10 @@ impl Sequence<'_> {
             && self.room.federation.peering(peer).is_some_and(|it| {
                 it.send.skips(&logged.row) || it.parts.covered.contains(logged, self.room.info.jid())
             });
-        if is_skipped || self.room.federation.peer_already_has(peer, logged) && !include_own {
+        if is_skipped
+            || self.room.federation.peer_already_has(peer, logged) && !include_own
+            || self.topology().precedes_admission(peer, logged)
+        {
             return;
         }
         // Do not resend old subjects to a downstream room, because it takes any subject to mean that all missed entries
