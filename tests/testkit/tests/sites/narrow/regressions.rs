@@ -133,3 +133,19 @@ fn standby_relays_no_message_of_a_withdrawal_from_the_hub_s_backlog() {
     let loss = [Withdraw, Isolate(0), Rebuild(1), Recover(1), Wait(131_653)];
     check(Standby, &[&loss[..], &[Heal(0), Restore(3), Wait(581), Isolate(0), Wait(400_000)]].concat());
 }
+
+#[test]
+fn check_makes_a_rebuilt_quiet_room_invite_its_peer() {
+    check(Candidates, &[Rebuild(0)]);
+}
+
+#[test]
+fn restored_site_notices_its_loss_although_a_notice_has_taken_the_lost_position() {
+    check(Standby, &[Say(3, 0), Wait(47_286), Isolate(3), Restore(3), Wait(30_079), Restart(3)]);
+}
+
+#[test]
+fn recovering_standby_keeps_the_admissions_that_its_rebuilt_hub_has_forgotten() {
+    let outage = [Isolate(1), Restart(2), Say(0, 1), Restart(3), Wait(774), Cut(3, 0), Say(2, 2), Recover(1)];
+    check(Standby, &[&outage[..], &[Wait(93_292), Rebuild(0), Wait(1284), Cut(0, 2)]].concat());
+}

@@ -105,6 +105,11 @@ impl Federation<'_> {
 
     /// Continues the work that does not depend on occupants. Called after each input.
     pub(crate) fn continue_background_work(&mut self) {
+        let room = &mut *self.room;
+        // A notice is not federated, but can take the position of a lost entry too.
+        if room.log.head() > room.log.loaded_head() {
+            room.federation.lineage.on_append(&room.info, &room.log, &mut room.outbox);
+        }
         self.room.sequence().end_overflowing_peerings();
         self.room.conversation().maintain_conversation();
         self.room.sharing().maintain_sharing();

@@ -7,7 +7,8 @@ use jid::{BareJid, Jid, ResourcePart};
 use serde_bytes::ByteBuf;
 use warren_federation::archive::{Archived, MAX_ID_BYTES, Range, State, key_of};
 use warren_federation::ids::{may_be_issued_by, short_form};
-use warren_federation::{Privileges, Record, origin_time};
+use warren_federation::sharing::copy;
+use warren_federation::{CopyKind, Privileges, Record, origin_time};
 use warren_model::archive_order::Run;
 use warren_model::fault::injected;
 use warren_model::{LogKind, LogRow, RemoteModeration, Role, Row, Seq, UnixMs};
@@ -88,6 +89,11 @@ impl Recovery<'_> {
                 Err(Omission::Forbidden) if !pull.is_called() && self.is_intact_at(source, entry.time) => {
                     self.store_refusal(source, (entry.time, key));
                 }
+                Err(Omission::Untrusted | Omission::Forbidden)
+                    if !pull.is_called() && self.may_belong_to_deleted_copy(source, &entry) =>
+                {
+                    self.store_refusal(source, (entry.time, key));
+                }
                 Err(Omission::Untrusted | Omission::Forbidden) if entry.state == State::Intact => {
                     self.count_missing(pull, session, key);
                 }
@@ -127,6 +133,14 @@ impl Recovery<'_> {
             && entry.by != *self.room.info.jid()
             && entry.time >= self.now.wall.minus(MAX_LATE_AGE)
             && self.is_intact_at(source, entry.time)
+    }
+
+    /// A withdrawal deletes the copy for an invitation. The next copy has not lost what its users wrote there.
+    fn may_belong_to_deleted_copy(&self, source: &BareJid, entry: &Archived) -> bool {
+        let info = &self.room.info;
+        copy::kind_at(info.jid(), info.site()) == CopyKind::Invited
+            && !self.is_intact_at(source, entry.time)
+            && info.keys().decode(&entry.id).is_none()
     }
 
     /// Whether `time` follows this room's latest loss.

@@ -413,7 +413,7 @@ impl Recovery<'_> {
 
     pub(super) fn handle_check(&mut self, peer: &BareJid, check: Check) {
         if !self.is_audited_with(peer) {
-            return;
+            return self.room.joins().invite_forgotten_peer(peer);
         }
         self.with_audit(peer, |this, audit| {
             // The peer repeats a check that still needs a response.

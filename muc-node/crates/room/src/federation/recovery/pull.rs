@@ -304,7 +304,7 @@ impl Recovery<'_> {
             if range == Range::ALL {
                 pull.missing.recount();
             }
-            let wants_admissions = !is_audit && self.is_trusted_source(source) && self.policy().is_standby_pair(source);
+            let wants_admissions = !is_audit && self.is_trusted_source(source) && self.policy().is_own_standby(source);
             Session::new(range, is_audit, wants_admissions)
         });
         if let Gate::Closed(cause) = gate {
