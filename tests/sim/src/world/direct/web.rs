@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use jid::BareJid;
-use warren_model::{LoadLimits, RoomRows, Seq};
+use warren_model::{LoadLimits, LogRow, RoomRows, Seq};
 use warren_room::erasure::listing_removal;
 use warren_room::payload::Payload;
 use warren_xmpp::ns;
@@ -49,7 +49,9 @@ impl World {
                 } else if !is_listed && web.unlists_at.is_none() && !self.plan.tree.summarises(plan.site, site) {
                     self.history.errors.push(format!("site {site} does not list {account}"));
                 }
-                if let Some((id, named)) = mentions.difference(&self.mentions_by(&account, site, &rows)).next() {
+                let found = self.mentions_by(&account, site, &rows);
+                let archived = self.archived_ids(site, &rows);
+                if let Some((id, named)) = mentions.difference(&found).find(|(id, _)| !archived.contains(id)) {
                     self.history.errors.push(format!("site {site} lacks the mention of {named} in {id}"));
                 }
             }
@@ -58,6 +60,16 @@ impl World {
 
     fn main_room_rows(&self, site: usize) -> Option<RoomRows> {
         self.sites[site].store.durable().load_room(&room(site), LoadLimits { messages: 0, bytes: 0, keys: 0 })
+    }
+
+    /// The messages that a comparison has only added to the archive. They mention nobody.
+    fn archived_ids(&self, site: usize, rows: &RoomRows) -> BTreeSet<Box<str>> {
+        let rows = rows_after(self.sites[site].store.durable(), rows.room.id, Seq(0));
+        let id = |row: LogRow| match Payload::decode(&row.payload)? {
+            Payload::Message(message) if message.recovered && !message.late => message.id,
+            _ => None,
+        };
+        rows.into_iter().filter_map(id).collect()
     }
 
     /// The id of each message of `author`, with each account that it mentions.
