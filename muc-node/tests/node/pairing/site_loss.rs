@@ -146,7 +146,8 @@ async fn hub_is_rebuilt_after_a_rotation_and_a_ship_reconnects_its_members_only_
     hub.lose_store().await;
     ship.start().await;
     ship.wait_for_finding("status", "CopyDetached").await;
-    let status = hub.wait_for_finding("status", "JoinRefused").await;
+    // The ship's report, which also names `JoinRefused`, can precede the hub's own problem.
+    let status = hub.wait_for_finding("status", "JoinRefused (").await;
     let words = status.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(words.contains("so run `recover` first") && !words.contains("correct the FederationPeer"), "{status}");
     drop(ship.say("detached").await);
