@@ -62,7 +62,7 @@ impl World {
         self.sites[site].store.durable().load_room(&room(site), LoadLimits { messages: 0, bytes: 0, keys: 0 })
     }
 
-    /// The messages that a comparison has only added to the archive. They mention nobody.
+    /// The client ids of the recovered messages that were archived without being shown. They have no stored mentions.
     fn archived_ids(&self, site: usize, rows: &RoomRows) -> BTreeSet<Box<str>> {
         let rows = rows_after(self.sites[site].store.durable(), rows.room.id, Seq(0));
         let id = |row: LogRow| match Payload::decode(&row.payload)? {
