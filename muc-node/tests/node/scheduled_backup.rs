@@ -76,7 +76,7 @@ async fn sqlite_backup_is_rotated_reported_and_restorable() {
 }
 
 mod system {
-    use warren_test_postgres::Server;
+    use warren_test_postgres::{Durability, Server};
 
     use super::*;
     use crate::docs::markdown::Page;
@@ -91,6 +91,23 @@ mod system {
         let output = output_of(shell.env("WARREN_STORE", &site.store).env("NEW_STORE", &new_store), "").await;
         assert_eq!(output.code, 0, "{}", output.err);
         site.store = new_store;
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn backup_passes_over_a_read_only_host() {
+        let mut site = Site::hub("hq.fleet.example").await;
+        site.store = Server::shared().database_url().unwrap();
+        site.start().await;
+        let (primary, replica) = (Server::shared().addr(), Server::start(Durability::Memory).unwrap());
+        let database = site.store.rsplit('/').next().unwrap().split('?').next().unwrap();
+        replica.sql("postgres", &format!("CREATE DATABASE {database}")).unwrap();
+        replica.sql("postgres", &format!("ALTER DATABASE {database} SET default_transaction_read_only = on")).unwrap();
+        let both = site.store.replace(&primary.to_string(), &format!("{},{primary}", replica.addr()));
+        assert_ne!(both, site.store);
+        site.store = both;
+        fs::create_dir(site.path("backups")).unwrap();
+        let output = run_script(&site, "1").await;
+        assert_eq!((output.code, files(&site).len()), (0, 1), "{}", output.err);
     }
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
