@@ -48,7 +48,7 @@ deps:            ## Install the servers and clients that system tests use, from 
 	@./tests/install-servers curl libfaketime pgbouncer postgresql prometheus prometheus-alertmanager iproute2 python3-slixmpp python3-aioxmpp go-sendxmpp
 
 browser:         ## Install Chromium, Converse.js and an OpenID provider for system tests (CHROMIUM=PATH uses another browser)
-	@./tests/install-servers $(if $(CHROMIUM),,chromium chromium-headless-shell) $(if $(shell command -v npm),,npm)
+	@./tests/install-servers $(if $(CHROMIUM),,chromium chromium-headless-shell) libnss3-tools $(if $(shell command -v npm),,npm)
 	@./tests/browser/install
 	@./tests/browser/install muc-node/web-client
 	@./packages/web-client $(TARGET)/web-client

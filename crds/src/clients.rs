@@ -76,7 +76,7 @@ pub struct ClientsSpec {
     /// Limits for connections, accounts and webhooks. Sizes in bytes may be quantities, such as 256Ki.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<ClientLimitsSpec>,
-    /// The time that a connection has to log in. 1s to 10m. Default 30s.
+    /// The time that a connection has to log in, without the time that it waits for the node. 1s to 10m. Default 30s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub login_timeout: Option<DurationText>,
     /// How long a client can resume its session after losing the connection (XEP-0198). 0s to 24h, where 0s disables
@@ -112,6 +112,11 @@ pub struct NotificationsSpec {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 512)))]
     pub push_origins: Vec<String>,
+    /// The address at which a Web Push service can reach you, such as mailto:ops@example.org or https://example.org.
+    /// Apple refuses private names. Default: https://warren.chat.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schemars(length(min = 1, max = 256))]
+    pub contact: Option<String>,
     /// The Secret key that holds the CA certificates (PEM) for verifying ntfy and pushOrigins. Default: the public CAs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ca_secret_ref: Option<SecretKeyRef>,

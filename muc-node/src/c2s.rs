@@ -6,9 +6,11 @@
 
 mod accounts;
 mod args;
+pub(crate) mod authority;
 mod connection;
 mod listener;
 mod login;
+mod login_clock;
 mod metrics;
 mod tls;
 mod wakeups;
@@ -30,6 +32,7 @@ use tokio_rustls::rustls::ServerConfig;
 use warren_gateway::Settings;
 pub use warren_gateway::{Login, SaslStep};
 use warren_tls::{BoxedIo, ConnectionLimit, proxy};
+use warren_web::SiteCa;
 
 pub use self::accounts::{Accounts, SaslExchange};
 pub use self::args::{C2sArgs, ListenAddr};
@@ -143,6 +146,11 @@ impl C2s {
     /// The TLS configuration with the current certificate for clients, if there is one.
     pub fn tls_config(&self) -> Option<Arc<ServerConfig>> {
         self.shared.certificate.as_ref().map(Certificate::config)
+    }
+
+    /// The site's own CA, if it has issued that certificate.
+    pub fn site_ca(&self) -> Option<Arc<SiteCa>> {
+        self.shared.certificate.as_ref()?.site_ca()
     }
 
     /// The time until that certificate expires.

@@ -1,6 +1,7 @@
 //! The command line: parses the arguments, runs the command's submodule and sets the exit code.
 
 mod admin;
+mod certificate;
 mod check;
 mod copy_store;
 mod dev;
@@ -19,6 +20,7 @@ use warren_admin_cli::Generate;
 use warren_terminal::{Indented, SafeWriter};
 
 use self::admin::{AdminCommand, PeerArgs, ReloadArgs};
+use self::certificate::CertificateArgs;
 use self::check::CheckArgs;
 use self::copy_store::CopyStoreArgs;
 use self::dev::DevArgs;
@@ -67,6 +69,8 @@ enum Command {
     Dev(DevArgs),
     /// Write the configuration of a new site on this machine, with accounts and the web client
     Init(InitArgs),
+    /// Give a site a certificate from its own CA, so that phones trust it and get notifications
+    Certificate(CertificateArgs),
     /// Validate a directory of manifests without applying it
     Check(CheckArgs),
     /// Have a running node apply its manifests again, and print what has changed
@@ -107,6 +111,7 @@ fn dispatch(cli: &Cli) -> anyhow::Result<ExitCode> {
         Command::Serve(args) => serve::run(args).map(|()| true),
         Command::Dev(args) => dev::run(args, &cli.log, out).map(|()| true),
         Command::Init(args) => init::run(args, out).map(|()| true),
+        Command::Certificate(args) => certificate::run(args, out).map(|()| true),
         Command::Check(args) => check::run(args, out),
         Command::Reload(args) => admin::reload(args, out).map(|()| true),
         Command::Peer(args) => return admin::peer(args),

@@ -14,7 +14,7 @@ use tokio_rustls::rustls::ServerConfig;
 use warren_model::files::FileId;
 use warren_node::admin::{Post, PostOutcome};
 use warren_tls::BoxedIo;
-use warren_web::{Config, DemoAccount, Host, LoginProblems, TokenKey, WebClient};
+use warren_web::{Config, DemoAccount, Host, LoginProblems, SiteCa, TokenKey, WebClient};
 
 use crate::admin::actions;
 use crate::admin::api::Context;
@@ -82,6 +82,10 @@ impl Host for WebHost {
 
     fn certificate_lifetime(&self) -> Duration {
         self.c2s.certificate_lifetime()
+    }
+
+    fn site_ca(&self) -> Option<Arc<SiteCa>> {
+        self.c2s.site_ca()
     }
 
     fn serve_websocket(&self, io: BoxedIo, from: IpAddr, secure: bool) {

@@ -4,68 +4,14 @@
 //
 // OPTIONS is the JSON of `Options` in chat/options.mjs, with 13 ports.
 import assert from "node:assert/strict";
-import { execFile, spawn } from "node:child_process";
-import { once } from "node:events";
-import fs from "node:fs";
-import os from "node:os";
-import path from "node:path";
-import { promisify } from "node:util";
 import { inspect } from "./chat/inspect.mjs";
-import { DESKTOP, options } from "./chat/options.mjs";
+import { options } from "./chat/options.mjs";
 import { Relay } from "./chat/relay.mjs";
-import { PASSWORD, until } from "./chat/site.mjs";
+import { until } from "./chat/site.mjs";
+import { closeDialog, enter, freePort, invite, pair, removeSites, signUp, Site } from "./guide.mjs";
 import { run } from "./web-client.mjs";
 
 /** @typedef {import("./web-client.mjs").Visitor} Visitor */
-
-const root = fs.mkdtempSync(path.join(os.tmpdir(), "warren-sams-"));
-const freePort = () => options.ports.pop() ?? assert.fail("too few ports");
-
-class Site {
-  ports = { https: freePort(), admin: freePort(), c2s: freePort(), s2s: freePort() };
-  url = `https://127.0.0.1:${this.ports.https}`;
-  /** The sign-up link of the first administrator. */
-  link = "";
-  #env = { ...process.env };
-  /** @type {import("node:child_process").ChildProcess | undefined} */
-  #node;
-
-  /** @param {string} label */
-  constructor(label) {
-    this.domain = `${label}.fleet.example`;
-    this.bridge = `bridge@rooms.${this.domain}`;
-  }
-
-  /** @param {string[]} args */
-  async command(...args) {
-    return (await promisify(execFile)(options.binary, args, { env: this.#env })).stdout.trim();
-  }
-
-  /** @param {string[]} flags Further flags of `init`. */
-  async start(...flags) {
-    const directory = path.join(root, this.domain);
-    flags.push(`--dir=${directory}`, "--address=127.0.0.1", `--https-port=${this.ports.https}`);
-    const output = await this.command("init", this.domain, ...flags);
-    this.link = /https:\S+\/join\/\S+/.exec(output)?.[0] ?? assert.fail(output);
-    for (const [, name = "", value] of fs.readFileSync(`${directory}/env`, "utf8").matchAll(/^(\w+)='(.*)'$/gm))
-      this.#env[name] = value;
-
-    const serve = Object.entries(this.ports).map(([listener, port]) => `--${listener}=127.0.0.1:${port}`);
-    if (options.client) serve.push(`--web-client=${options.client}`);
-    const log = fs.openSync(path.join(options.screenshots, `${options.story}-${this.domain}.log`), "w");
-    // With setpriv, the node ends even if this script is killed.
-    this.#node = spawn("setpriv", ["--pdeathsig=KILL", options.binary, "serve", ...serve], {
-      env: this.#env,
-      stdio: ["ignore", log, log],
-    });
-    const probe = () => fetch(`http://127.0.0.1:${this.ports.admin}/ready`).catch(() => undefined);
-    await until(`${this.domain} is ready`, async () => (await probe())?.ok);
-  }
-
-  async kill() {
-    if (this.#node?.kill("SIGKILL")) await once(this.#node, "exit");
-  }
-}
 
 const hq = new Site("hq");
 const aurora = new Site("aurora");
@@ -73,50 +19,6 @@ const borealis = new Site("borealis");
 const sites = [hq, aurora, borealis];
 const satellitePort = freePort();
 const satellite = new Relay(satellitePort, hq.ports.s2s);
-
-/** @type {(ship: Site, port: number) => Promise<void>} */
-async function pair(ship, port) {
-  const output = await hq.command("peer", "invite", ship.domain, `--address=127.0.0.1:${port}`, "--rooms=bridge");
-  await ship.command("peer", "join", output.split("\n").at(-1) ?? "");
-  await until(`${ship.domain} has the room`, async () => (await ship.command("rooms")).includes(ship.bridge));
-}
-
-/** @type {(user: Visitor, link: string, name: string, username?: string) => Promise<Visitor>} */
-async function signUp(user, link, name, username) {
-  await user.page.setViewport(DESKTOP);
-  await user.page.goto(link);
-  if (username) await user.fill("[name=username]", username);
-  await user.fill("[name=name]", name);
-  await user.fill("[name=password]", PASSWORD);
-  await user.follow("#submit");
-  await user.waitFor("[data-connection=connected]");
-  return user;
-}
-
-/** @type {(admin: Visitor, site: Site) => Promise<string>} Returns the sign-up link. */
-async function inviteSam(admin, site) {
-  await admin.follow("a[href$='/admin']");
-  await admin.follow("#invite");
-  await admin.fill("[name=user]", "sam");
-  await admin.follow("#create");
-  const link = await admin.page.$eval("input#link", (input) => input.value);
-  await admin.page.goto(`${site.url}/chat`);
-  return link;
-}
-
-/** @type {(user: Visitor, room: string) => Promise<void>} */
-async function enter(user, room) {
-  await user.waitFor("[data-connection=connected]");
-  if (await user.page.$(`.sidebar a[href="#room=${room}"]`)) return user.open(room);
-  await user.press(`[data-listing="${room}"] button`, "Join");
-  await user.waitForRoom(room);
-}
-
-/** @param {Visitor} user */
-async function closeDialog(user) {
-  await user.page.keyboard.press("Escape");
-  await user.waitForNo("dialog");
-}
 
 /** @type {(user: Visitor, screen: string) => Promise<void>} Searches in the open dialog. */
 async function findBothSams(user, screen) {
@@ -135,12 +37,12 @@ async function story(visitor) {
     aurora.start("--name=RV Aurora"),
     borealis.start("--name=RV Borealis"),
   ]);
-  await pair(aurora, satellitePort);
-  await pair(borealis, hq.ports.s2s);
+  await pair(hq, aurora, satellitePort);
+  await pair(hq, borealis, hq.ports.s2s);
   const alice = await signUp(await visitor("alice"), hq.link, "Alice Moreau", "alice");
   const bob = await signUp(await visitor("bob"), aurora.link, "Bob Nansen", "bob");
-  const officeSam = await signUp(await visitor("office-sam"), await inviteSam(alice, hq), "Sam");
-  const shipSam = await signUp(await visitor("ship-sam"), await inviteSam(bob, aurora), "Sam");
+  const officeSam = await signUp(await visitor("office-sam"), await invite(alice, hq, "sam"), "Sam");
+  const shipSam = await signUp(await visitor("ship-sam"), await invite(bob, aurora, "sam"), "Sam");
   const carol = await signUp(await visitor("carol"), borealis.link, "Carol Diaz", "carol");
   await bob.page.close();
 
@@ -283,5 +185,4 @@ async function story(visitor) {
 }
 
 await run({ origins: sites.map((site) => site.url), screenshots: options.screenshots }, story);
-await Promise.all(sites.map((site) => site.kill()));
-fs.rmSync(root, { recursive: true });
+await removeSites(sites);

@@ -164,8 +164,9 @@ export class Visitor {
 /**
  * @param {"chromium" | "chromium-headless-shell"} program
  * @param {string[]} flags
+ * @param {string} [home] A home directory with a certificate store. The browser then ignores no certificate error.
  */
-export function launch(program = "chromium", flags = []) {
+export function launch(program = "chromium", flags = [], home = undefined) {
   return puppeteer.launch({
     executablePath: process.env.CHROMIUM ?? `/usr/bin/${program}`,
     args: [
@@ -179,18 +180,19 @@ export function launch(program = "chromium", flags = []) {
     ],
     // Chromium exits when the pipe closes, even if this script is killed.
     pipe: true,
-    acceptInsecureCerts: true,
+    acceptInsecureCerts: !home,
+    env: home ? { ...process.env, HOME: home } : process.env,
     defaultViewport: { width: 1000, height: 560 },
   });
 }
 
 /**
  * Runs a scenario. If it fails, prints each visitor's console and the path of a screenshot, and sets the exit code.
- * @param {{origins: string[], screenshots: string}} options
+ * @param {{origins: string[], screenshots: string, home?: string}} options
  * @param {(newVisitor: (name: string) => Promise<Visitor>) => Promise<void>} scenario
  */
-export async function run({ origins, screenshots }, scenario) {
-  const browser = await launch();
+export async function run({ origins, screenshots, home }, scenario) {
+  const browser = await launch("chromium", [], home);
   /** @type {Map<string, Visitor>} */
   const visitors = new Map();
   try {

@@ -32,6 +32,8 @@ struct Line {
 enum Weakness {
     /// It looks like the hash of another program, so its text is the password and the intended one does not work.
     ForeignHash,
+    /// It seems to end in a comment, which is part of the password.
+    Comment,
     Short,
 }
 
@@ -46,6 +48,8 @@ impl Weakness {
         });
         if is_hash {
             Some(Self::ForeignHash)
+        } else if password.contains(" #") || password.contains("\t#") {
+            Some(Self::Comment)
         } else {
             (password.chars().count() < MIN_PASSWORD_CHARS).then_some(Self::Short)
         }
@@ -64,6 +68,10 @@ impl Weakness {
                     "{place}: the password looks like a hash from htpasswd or LDAP, but its text is used as the password"
                 ),
                 "write the plain password, or the line that `muc-node account hash` prints",
+            ),
+            Self::Comment => (
+                format!("{place}: the text from # on looks like a comment, but it is part of the password"),
+                "put a comment on a line of its own",
             ),
             Self::Short => (
                 format!("{place}: the password has fewer than {MIN_PASSWORD_CHARS} characters"),
@@ -89,11 +97,12 @@ pub(super) fn resolve(
     let mut refuse = |message: String, remedy: &str| {
         finding.refuse(format!("{FIELD}.key"), Reason::InvalidObject, message, remedy);
     };
-    let Ok(text) = std::str::from_utf8(value) else {
+    let (text, _, is_damaged) = encoding_rs::UTF_8.decode(value);
+    if is_damaged {
         refuse(format!("the value of {source} is not UTF-8 text"), "write text, not binary data");
         return accounts;
-    };
-    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    }
+    let text = text.replace("\r\n", "\n");
     let lines = (1..).zip(text.split(['\n', '\r']).map(str::trim_start));
     let lines: Vec<(u32, &str)> = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')).collect();
     if lines.len() > MAX_ACCOUNTS {
@@ -220,6 +229,12 @@ mod tests {
         let accounts = resolve(&reference, "example.org", "chat", &secrets, &mut finding);
         assert_eq!(finding.problems, []);
         (accounts.into_keys().collect(), finding.warnings.into_iter().map(|warning| warning.message).collect())
+    }
+
+    #[test]
+    fn trailing_comment_is_reported() {
+        let (_, warnings) = read("ann:long#enough\nbob:long-enough # the cook");
+        assert!(matches!(&warnings[..], [warning] if warning.starts_with("line 2 ") && warning.contains("comment")));
     }
 
     #[test]

@@ -23,6 +23,7 @@ pub(super) fn service(
         push_origins: (spec.push_origins.iter().enumerate())
             .filter_map(|(i, url)| origin(&field(&format!("pushOrigins[{i}]")), url, finding))
             .collect(),
+        contact: spec.contact.clone(),
         ca: (spec.ca_secret_ref.as_ref())
             .and_then(|reference| secrets.resolve_ca_bundle(ns, &field("caSecretRef"), reference, finding)),
         ntfy: spec.ntfy.as_ref().and_then(|spec| ntfy(spec, ns, secrets, finding)),
@@ -32,11 +33,20 @@ pub(super) fn service(
         let remedy = "write the address at which browsers reach the service, such as https://chat.example.org";
         finding.refuse("spec.clients.publicUrl", Reason::InvalidObject, message, remedy);
     }
+    if spec.contact.as_deref().is_some_and(|contact| !is_contact(contact)) {
+        let remedy = "write a public address, such as mailto:ops@example.org or https://example.org";
+        finding.refuse(field("contact"), Reason::InvalidObject, "the contact is no mailto: or https: URL", remedy);
+    }
     if spec.web_push.is_none() && !spec.push_origins.is_empty() {
         let message = "the field has no effect, because Web Push is off";
         finding.warn(field("pushOrigins"), Reason::InvalidObject, message, "set webPush: true, or delete the field");
     }
     config
+}
+
+fn is_contact(url: &str) -> bool {
+    let address = url.strip_prefix("mailto:").filter(|address| address.contains('@')).or(url.strip_prefix("https://"));
+    address.is_some_and(|address| address.contains('.') && address.bytes().all(|byte| byte.is_ascii_graphic()))
 }
 
 fn ntfy(spec: &NtfySpec, ns: &str, secrets: &Secrets, finding: &mut Findings) -> Option<NtfyConfig> {

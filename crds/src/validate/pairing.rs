@@ -95,7 +95,7 @@ pub(super) fn identity(
 ) -> Option<SavedIdentity> {
     const FIELD: &str = "spec.identitySecretRef";
     let reference = object.spec.identity_secret_ref.as_ref()?;
-    let text = String::from_utf8_lossy(context.secrets.find(namespace(&object.metadata), FIELD, reference, finding)?);
+    let text = Identity::file_text(context.secrets.find(namespace(&object.metadata), FIELD, reference, finding)?);
     if let Err(error) = Identity::parse(&text, &object.spec.domain) {
         let message = format!("the Secret {} cannot be used: {error}", reference.name);
         finding.refuse(

@@ -11,6 +11,7 @@ mod recover;
 mod reload;
 mod rooms;
 mod service;
+pub(crate) mod webhooks;
 
 use std::sync::Arc;
 

@@ -22,6 +22,7 @@ mod store;
 mod tests;
 mod web;
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -212,6 +213,7 @@ pub(crate) fn local(health: &Health, name: &str, store_location: &str) -> Status
     let reported_here = |problem| Problem { nodes: vec![name.to_owned()], ..problem };
     Status {
         domain: sample.domain.clone(),
+        site_names: BTreeMap::new(),
         nodes: vec![node],
         peers,
         removed_peers: sample.removed_peers.clone(),
@@ -226,7 +228,7 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn timestamp(time: UnixMs) -> Option<Timestamp> {
+pub(crate) fn timestamp(time: UnixMs) -> Option<Timestamp> {
     Timestamp::from_millisecond(i64::try_from(time.0).ok()?).ok()
 }
 

@@ -18,7 +18,8 @@ pub struct C2sArgs {
     /// --c2s-cert
     #[arg(long, env = "WARREN_C2S_TLS", value_name = "ADDR", default_value = "off")]
     pub c2s_tls: ListenAddr,
-    /// Certificate chain for spec.clients.domain, in PEM format. It is reloaded when the file changes
+    /// Certificate chain for spec.clients.domain, in PEM format. It is reloaded when the file changes. A chain from
+    /// `init` or `certificate` is renewed with the file ca.key beside --c2s-key
     #[arg(long, env = "WARREN_C2S_CERT", value_name = "FILE", requires = "c2s_key")]
     pub c2s_cert: Option<PathBuf>,
     /// Private key of --c2s-cert, in PEM format

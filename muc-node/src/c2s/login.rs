@@ -10,12 +10,13 @@ use std::time::Duration;
 use futures::FutureExt;
 use socket2::SockRef;
 use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 use warren_gateway::{Negotiation, Offer, SaslStep, Step};
 use warren_tls::{BoxedIo, Ticket};
 use warren_xmpp::StreamCondition;
 
 use super::connection::{Connection, DecodeError};
+use super::login_clock::LoginClock;
 use super::metrics::ConnectionPermit;
 use super::worker::{Arrival, Command};
 use super::{SaslExchange, Shared, proxy, stream_settings};
@@ -75,19 +76,20 @@ fn admit(shared: &Shared, settings: &ClientSettings, from: IpAddr) -> Ticket {
 async fn serve(shared: &Shared, settings: &ClientSettings, connection: Connection, from: IpAddr, security: Security) {
     let limits = settings.clients.limits;
     let mut ticket = admit(shared, settings, from);
+    let login_clock = LoginClock::start();
     let mut attempt = match Attempt::new(shared, settings, connection, from, security) {
         Ok(attempt) => attempt,
         Err(error) => return tracing::error!("closed a client connection: {error:#}"),
     };
     let crowded = async {
-        sleep(CROWDED_LOGIN_TIMEOUT).await;
+        login_clock.sleep(CROWDED_LOGIN_TIMEOUT).await;
         while shared.pending.count(from) <= limits.max_unauthenticated_per_address as usize {
-            sleep(CROWDED_LOGIN_TIMEOUT).await;
+            login_clock.sleep(CROWDED_LOGIN_TIMEOUT).await;
         }
     };
     let mut stopping = shared.hub.stopping();
     let (limit, condition, text) = tokio::select! {
-        result = attempt.run(security) => {
+        result = attempt.run(security, &login_clock) => {
             match result {
                 Ok(Some(permit)) => attempt.hand_over(permit),
                 Ok(None) => tokio::select! { () = attempt.close() => {}, () = ticket.evicted() => {} },
@@ -102,7 +104,7 @@ async fn serve(shared: &Shared, settings: &ClientSettings, connection: Connectio
             let text = "too many connections from your address have not logged in";
             (Some("maxUnauthenticatedPerAddress"), StreamCondition::PolicyViolation, text)
         }
-        () = sleep(settings.clients.login_timeout) => {
+        () = login_clock.sleep(settings.clients.login_timeout) => {
             (Some("loginTimeout"), StreamCondition::ConnectionTimeout, "the login took too long")
         }
         () = stopping.wait_for(|stopping| *stopping).map(drop) => {
@@ -146,7 +148,7 @@ impl<'a> Attempt<'a> {
     }
 
     /// Negotiates until the client is authenticated, or until the stream has ended, which gives `None`.
-    async fn run(&mut self, security: Security) -> io::Result<Option<ConnectionPermit>> {
+    async fn run(&mut self, security: Security, login_clock: &LoginClock) -> io::Result<Option<ConnectionPermit>> {
         if security == Security::DirectTls {
             self.accept_tls().await?;
         }
@@ -162,7 +164,9 @@ impl<'a> Attempt<'a> {
                     self.accept_tls().await?;
                     self.negotiation.tls_established(mechanisms(self.shared));
                 }
-                Step::Sasl { mechanism, data } => permit = self.authenticate(mechanism, data).await,
+                Step::Sasl { mechanism, data } => {
+                    permit = login_clock.pause_during(self.authenticate(mechanism, data)).await;
+                }
                 Step::Authenticated => return Ok(permit),
                 Step::Closed => return Ok(None),
             }

@@ -9,15 +9,17 @@ use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use warren_tls::{Files, Identity, Reloading};
+use warren_web::SiteCa;
 use x509_cert::der::Decode;
 
+use super::authority::{self, Authority};
 use crate::clock;
 use crate::link::s2s::names_domain;
 
 /// The ALPN protocol for direct TLS (XEP-0368).
 const ALPN: &[u8] = b"xmpp-client";
 
-/// A certificate that is reloaded when its files change.
+/// A certificate that is reloaded when its files change, and renewed if the site's CA has issued it.
 pub(super) struct Certificate(Reloading<Loaded>);
 
 struct Loaded {
@@ -25,16 +27,24 @@ struct Loaded {
     leaf: Option<CertificateDer<'static>>,
     /// Since the Unix epoch. Zero if it is unknown.
     expiry: Duration,
+    site_ca: Option<Arc<SiteCa>>,
 }
 
 impl Certificate {
     pub fn load(files: Files) -> anyhow::Result<Self> {
-        let config = Reloading::new(files, load);
+        let config = Reloading::periodic(files.clone(), authority::today, move |mut identity| {
+            let authority = authority::renew(&files, &mut identity, authority::today())?;
+            load(identity, authority.as_ref())
+        });
         Ok(Self(config.context("cannot load the certificate for clients: check --c2s-cert and --c2s-key")?))
     }
 
     pub fn config(&self) -> Arc<ServerConfig> {
         self.0.get().config.clone()
+    }
+
+    pub fn site_ca(&self) -> Option<Arc<SiteCa>> {
+        self.0.get().site_ca.clone()
     }
 
     pub fn lifetime(&self) -> Duration {
@@ -47,7 +57,7 @@ impl Certificate {
     }
 }
 
-fn load((chain, key, _): Identity) -> io::Result<Loaded> {
+fn load((chain, key, _): Identity, authority: Option<&Authority>) -> io::Result<Loaded> {
     let leaf = chain.first().cloned();
     let parsed = leaf.as_ref().and_then(|leaf| x509_cert::Certificate::from_der(leaf).ok());
     let expiry = parsed.map(|leaf| leaf.tbs_certificate.validity.not_after.to_unix_duration()).unwrap_or_default();
@@ -56,5 +66,8 @@ fn load((chain, key, _): Identity) -> io::Result<Loaded> {
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
         .map_err(io::Error::other)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
-    Ok(Loaded { config: Arc::new(config), leaf, expiry })
+    let site_ca = authority
+        .map(Authority::certificate)
+        .map(|der| Arc::new(SiteCa { der: der.to_vec(), fingerprint: authority::fingerprint(der) }));
+    Ok(Loaded { config: Arc::new(config), leaf, expiry, site_ca })
 }

@@ -12,12 +12,11 @@ use clap::Args;
 use warren_accounts::{LinkPurpose, new_link_url};
 
 use self::site::{ADMIN_LINK_HOURS, Site};
+use super::certificate::{self, CERTIFICATE, Issued, KEY};
 
-const MANIFESTS: &str = "warren.yaml";
-const CERTIFICATE: &str = "clients.crt";
-const KEY: &str = "clients.key";
+pub(super) const MANIFESTS: &str = "warren.yaml";
 const ENVIRONMENT: &str = "env";
-const SYSTEM_DIRECTORY: &str = "/etc/warren";
+pub(super) const SYSTEM_DIRECTORY: &str = "/etc/warren";
 /// The manifests that the Debian package installs. They are the only file that `init` replaces.
 const PACKAGED_MANIFESTS: &str = include_str!("../../../examples/minimal/warren.yaml");
 
@@ -43,18 +42,14 @@ pub fn run(args: &InitArgs, out: &mut impl Write) -> anyhow::Result<()> {
         name.context("the directory's path contains ', ? or an unprintable character: choose another with --dir")?;
     let (link, link_hash) = new_link_url(&args.site.url(), LinkPurpose::FirstAdmin)?;
     let manifests = args.site.manifests(&link_hash)?;
-    let certificate = args.site.certificate().context("cannot create a certificate")?;
+    let certificate = Issued::generate(&certificate::names(&args.site.domain, args.site.host()))
+        .context("cannot create a certificate")?;
     let environment = environment(args, name);
 
     let group = if args.system { Some(service_group(&directory)?) } else { None };
     prepare_directory(&directory, args.system)?;
-    let files = [
-        (KEY, &certificate.key),
-        (CERTIFICATE, &certificate.pem),
-        (ENVIRONMENT, &environment),
-        (MANIFESTS, &manifests),
-    ];
-    for (file, text) in files {
+    certificate.write(&directory, group)?;
+    for (file, text) in [(ENVIRONMENT, &environment), (MANIFESTS, &manifests)] {
         write_private(&directory.join(file), text, group).with_context(|| format!("cannot write {name}/{file}"))?;
     }
 
@@ -73,8 +68,7 @@ pub fn run(args: &InitArgs, out: &mut impl Write) -> anyhow::Result<()> {
         out,
         "It works once, within {ADMIN_LINK_HOURS} hours. For a new one: {sudo}muc-node account invite --admin"
     )?;
-    writeln!(out, "The site's certificate is self-signed, with the SHA-256 fingerprint")?;
-    writeln!(out, "  {}", certificate.fingerprint)?;
+    certificate.print_next_steps(&args.site.url(), out)?;
     Ok(writeln!(
         out,
         "To rebuild the site after a loss, keep its identity elsewhere: {sudo}muc-node peer save-identity FILE"
@@ -122,7 +116,7 @@ fn prepare_directory(directory: &Path, is_packaged: bool) -> anyhow::Result<()> 
 }
 
 /// Writes a file that only its owner and `group` can read.
-fn write_private(path: &Path, text: &str, group: Option<u32>) -> io::Result<()> {
+pub(super) fn write_private(path: &Path, text: &str, group: Option<u32>) -> io::Result<()> {
     let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
     if group.is_some() {
         fchown(&file, None, group)?;

@@ -3,7 +3,7 @@ import { render } from "preact";
 import { fileService } from "./browser/files";
 import { hideInputMethodKeys } from "./browser/keyboard";
 import { language, loadTranslation } from "./browser/language";
-import { keepSubscribed } from "./browser/notification-status";
+import { hasPush, keepSubscribed } from "./browser/notification-status";
 import { closeSeenNotifications, notify } from "./browser/notifications";
 import { followTaps, registerWorker } from "./browser/service-worker";
 import { identify, openStores, stayConnected } from "./browser/session";
@@ -31,7 +31,7 @@ async function start() {
   const { store, tabStore } = openStores(account);
   const connection = new Connection(`${location.origin.replace(/^http/, "ws")}/xmpp-websocket`);
   const client = new Client(connection, account, store, tabStore, fileService);
-  client.onAlert = (alert) => void notify(alert, client.preferences.sound).catch(console.warn);
+  client.onAlert = (alert) => void notify(alert, client.preferences.sound, hasPush).catch(console.warn);
   render(<App client={client} />, document.body);
 
   const tick = () => {

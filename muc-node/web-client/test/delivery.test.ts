@@ -89,6 +89,26 @@ test("an urgent message notifies and counts like a mention", async () => {
     groupchat("a", "bob", "<body>Lunch</body>"),
     groupchat("b", "bob", `<body>Fire</body>${urgencyHeader().toString()}`),
   );
-  assert.deepEqual(alerts, [{ room: ROOM, message: "b", title: "Urgent · bob in lobby", text: "Fire", urgent: true }]);
+  const expected = { room: ROOM, message: "b", title: "Urgent · bob in lobby", text: "Fire", urgent: true };
+  assert.deepEqual(alerts, [{ ...expected, styled: true, pushed: true }]);
   assert.deepEqual([room.unread.mentions, room.inbox.pinned?.id], [1, "b"]);
+});
+
+test("an urgent message with @name wakes only that person", async () => {
+  const { link, client } = await inRoom();
+  const titles: string[] = [];
+  client.onAlert = ({ title }) => titles.push(title);
+  client.preferences.dnd = true;
+  const page = (id: string, text: string, mention: string) =>
+    groupchat(
+      id,
+      "bob",
+      `<body>${text}</body>${urgencyHeader().toString()}<mention xmlns='urn:warren:fmuc:0' begin='0' ${mention}/>`,
+    );
+  link.deliver(
+    page("a", "@ann fire", "jid='ann@example' end='4'"),
+    page("b", "@me fire", "jid='me@example' end='3'"),
+    page("c", "Ann is overboard", "jid='ann@example' end='3'"),
+  );
+  assert.deepEqual(titles, ["Urgent for you · bob in lobby", "Urgent · bob in lobby"]);
 });

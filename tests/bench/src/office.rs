@@ -131,6 +131,8 @@ impl Browsers {
 
 struct Figures {
     cpu_per_person: Duration,
+    return_time: Duration,
+    failed_logins: u32,
     first_visit_bytes: u32,
     return_bytes: u32,
     peak_kib: u32,
@@ -150,6 +152,12 @@ pub fn bounds() -> Result<Vec<Bound>> {
     let small = runtime.block_on(run(people / 10))?;
     let large = runtime.block_on(run(people))?;
     let required = [
+        Bound {
+            label: "logins that fail after the restart",
+            ratio: (small.failed_logins + large.failed_logins).into(),
+            limit: Limit::AtMost(0.0),
+            figures: format!("all {people} people are back after {:.1?}", large.return_time),
+        },
         Bound {
             label: "CPU time per person for the return, large : small office",
             ratio: large.cpu_per_person.div_duration_f64(small.cpu_per_person),
@@ -191,6 +199,7 @@ async fn measure(node: &mut DirectNode, connector: socket::Connector, people: u3
     let pid = node.pid().context("the node has exited")?;
     let started = CpuSnapshot::of(&[pid])?;
     let browsers = Browsers::connect(people, connector, true).await?;
+    let return_time = browsers.office.epoch.elapsed();
     let returned = CpuSnapshot::of(&[pid])?;
     let start_cpu = CpuSnapshot::of(&[])?.until(&started);
     let return_cpu = started.until(&returned);
@@ -202,6 +211,8 @@ async fn measure(node: &mut DirectNode, connector: socket::Connector, people: u3
     let mut tally = browsers.office.tally();
     Ok(Figures {
         cpu_per_person: (start_cpu + return_cpu) / people,
+        return_time,
+        failed_logins: tally.retries.values().sum(),
         first_visit_bytes,
         return_bytes,
         peak_kib: first_peak_kib.max(peak_memory_kib(pid)?),

@@ -7,6 +7,7 @@
  * @property {number[]} ports Free ports.
  * @property {string} screenshots The directory for screenshots and the nodes' logs.
  * @property {string} [client] The built web client, unless it is in the node's default place.
+ * @property {string} [ntfy] The URL of an ntfy server.
  * @property {boolean} [thorough] Uses the full sizes, and checks and saves each screen in both themes at both widths.
  */
 

@@ -82,3 +82,17 @@ hamlet receives
     <sites xmlns='urn:warren:sites:0'>
       <site domain='rooms.verona.lit' state='indirect'/>
       <site domain='rooms.wonderland.lit' state='unreachable'/></sites></iq>
+
+# A site behind an unreachable peer is unreachable too.
+cut wonderland denmark
+hamlet sends
+  <message type='groupchat' to='elsinore@talk.denmark.lit' id='m2'><body>Who is there?</body></message>
+time 1m
+swallow
+hamlet sends
+  <iq type='get' id='s7' to='elsinore@talk.denmark.lit'><sites xmlns='urn:warren:sites:0'/></iq>
+hamlet receives
+  <iq type='result' id='s7' from='elsinore@talk.denmark.lit'>
+    <sites xmlns='urn:warren:sites:0'>
+      <site domain='rooms.verona.lit' state='unreachable'/>
+      <site domain='rooms.wonderland.lit' state='unreachable'/></sites></iq>

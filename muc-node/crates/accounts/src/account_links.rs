@@ -11,9 +11,10 @@ use warren_store::accounts::{
     AccountKind, AccountLinkRow, AccountRow, CredentialKind, ItemRow, LinkPurpose, Snapshot, Transaction,
 };
 
-use super::credentials::{new_token, token_hash};
+use super::credentials::{check_undamaged, link_hash, new_token, token_hash};
 use super::manage::{check_groups, check_local, check_unused, new_row, put_with_password};
-use super::self_service::{check_password_length, parse_display_name};
+use super::names::parse_display_name;
+use super::self_service::check_password_length;
 use super::{
     Account, Accounts, Error, Result, Token, address, admins, existing, name_of, parse_name, parse_new_name, random,
 };
@@ -28,7 +29,7 @@ const MAX_RECORDED_RESETS: usize = 10;
 pub struct LinkTerms<'a> {
     /// The time after which the link expires.
     pub lifetime: Duration,
-    /// The administrator in a browser. The link works only while that account is an administrator.
+    /// The administrator in a browser. The link ends with that account's rights or password.
     pub creator: Option<&'a BareJid>,
 }
 
@@ -177,6 +178,7 @@ impl Accounts {
         let settings = self.settings().await?;
         check_groups(&groups)?;
         let account = username.map(|name| parse_new_name(name, &settings.clients)).transpose()?;
+        account.iter().try_for_each(|name| self.check_distinct(name))?;
         // Rooms and `spec.admins` grant rights to addresses, so the choice of a name is a choice of rights.
         if account.is_none() && !admins::in_admin_group(&groups, &settings.clients) {
             return Err(Error::Invalid("name the account: only an administrator may choose a name".to_owned()));
@@ -235,8 +237,15 @@ impl Accounts {
     /// Looks up a link without using it.
     pub async fn account_link(&self, token: &str) -> Result<AccountLinkRow> {
         let settings = self.settings().await?;
-        let hash = token_hash(token);
-        self.read(move |db| usable_link(db, &hash, &settings)).await
+        let token = token.to_owned();
+        self.read(move |db| {
+            let hash = link_hash(&token);
+            if db.account_link(&hash)?.is_none() {
+                check_undamaged(&token)?;
+            }
+            usable_link(db, &hash, &settings)
+        })
+        .await
     }
 
     /// Uses a link from [`Self::account_link`], and returns the account as after a login. `username` applies only if
@@ -251,6 +260,9 @@ impl Accounts {
         let settings = self.settings().await?;
         let name = link.account.clone().map_or_else(|| parse_new_name(username, &settings.clients), Ok)?;
         let is_reset = link.purpose == LinkPurpose::Reset;
+        if !is_reset {
+            self.check_distinct(&name)?;
+        }
         let display_name = if is_reset { None } else { Some(parse_display_name(display_name)?) };
         check_password_length(&password)?;
         let salt = random::<SALT_BYTES>()?;

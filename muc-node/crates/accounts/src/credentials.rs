@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use data_encoding::{BASE32_NOPAD, BASE64URL_NOPAD};
+use data_encoding::BASE32_NOPAD;
 use sha2::{Digest, Sha256};
 use warren_model::UnixMs;
 use warren_os::clock;
@@ -14,6 +14,8 @@ use super::{Account, Accounts, Error, Result, Token, check_active, existing, par
 const MAX_BROWSER_SESSIONS: usize = 20;
 const MAX_APP_PASSWORDS: usize = 20;
 const MAX_LABEL_CHARS: usize = 64;
+/// The length of a token, in every release.
+const TOKEN_CHARS: usize = 32;
 
 /// An app password, without its secret.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -28,8 +30,27 @@ pub struct AppPassword {
     pub last_used_at: Option<UnixMs>,
 }
 
+/// Has only letters and digits, because mail and chat programs leave a final `-` or `_` out of a link.
 pub(super) fn new_token() -> Result<Token> {
-    Ok(Token(BASE64URL_NOPAD.encode(&random::<24>()?)))
+    Ok(Token(BASE32_NOPAD.encode(&random::<20>()?).to_lowercase()))
+}
+
+/// The hash of the token in a link. Those programs may also take the punctuation after a link for a part of it.
+pub(super) fn link_hash(token: &str) -> Vec<u8> {
+    token_hash(without_punctuation(token))
+}
+
+fn without_punctuation(token: &str) -> &str {
+    token.trim_end_matches(|c: char| c.is_whitespace() || ".,;:!?)]>\"'".contains(c))
+}
+
+/// Explains an unknown token that no release can have generated.
+pub(super) fn check_undamaged(token: &str) -> Result<()> {
+    let token = without_punctuation(token);
+    if token.len() == TOKEN_CHARS && token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
+        return Ok(());
+    }
+    Err(Error::NotFound("this link is damaged: copy all of it from the message, or ask for a new one".to_owned()))
 }
 
 /// 120 random bits, in groups of letters and digits that are easy to type on a phone.

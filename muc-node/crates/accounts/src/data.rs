@@ -16,7 +16,7 @@ use warren_gateway::{Login, Reachability};
 use warren_model::gcra::{Keyed, Rate};
 use warren_model::{Affiliation, ClientSettings, GUEST_PREFIX};
 use warren_os::clock;
-use warren_store::accounts::{AccountRow, AccountStore, InboxRow, ItemRow, Snapshot, Transaction};
+use warren_store::accounts::{AccountRow, AccountStore, BookmarkedRoom, InboxRow, ItemRow, Snapshot, Transaction};
 use warren_xmpp::{Condition, ErrorType, Kind, Stanza, error_reply, result_reply};
 
 use super::blocklists::{self, blocks};
@@ -467,6 +467,11 @@ pub(super) fn load_data(
 
 /// The maximum number of rooms that other users can add to an account's bookmarks. Each costs a join at every login.
 pub const MAX_BOOKMARKS_BY_USERS: usize = 30;
+
+/// The rooms beyond that limit. An account that lacks some of the earlier rooms may still get them.
+pub(super) fn omitted_bookmarks(rooms: &[BookmarkedRoom]) -> impl Iterator<Item = &BareJid> {
+    rooms.iter().filter(|room| room.is_by_user).skip(MAX_BOOKMARKS_BY_USERS).map(|room| &room.jid)
+}
 
 /// The rooms that bookmark themselves for an account, with their titles. Guests get only declared ones.
 pub(super) fn declared_bookmarks(

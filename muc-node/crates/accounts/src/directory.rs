@@ -1,6 +1,6 @@
 //! This node's copy of the group memberships of all accounts.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use jid::BareJid;
@@ -66,8 +66,8 @@ impl Directory {
         follows_other_rooms
     }
 
-    pub fn has_admins(&self) -> bool {
-        !self.groups.members(&Group::Admins).is_empty()
+    pub fn admins(&self) -> &BTreeSet<BareJid> {
+        self.groups.members(&Group::Admins)
     }
 
     /// Removes an account that has been deleted.

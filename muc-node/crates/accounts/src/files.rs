@@ -22,6 +22,8 @@ use super::{Accounts, BANNED, Error, Result, random};
 const SLOT_LIFETIME: Duration = Duration::from_mins(5);
 /// The limit of common file systems.
 const MAX_FILE_NAME_BYTES: usize = 255;
+/// RFC 6838 allows 127 characters on each side of the slash.
+const MAX_MEDIA_TYPE_BYTES: usize = 255;
 /// The end of a name that is shortened keeps this much, which covers an extension such as `.tar.gz`.
 const KEPT_END_BYTES: usize = 32;
 /// Everything except the unreserved characters of RFC 3986.
@@ -143,7 +145,14 @@ impl Accounts {
         let id = self.query_files(move |store| store.reserve(random, &user, size, quota, expires_at)).await?;
         let token = self.upload_token(id, &name).await?;
         let get = format!("{}/files/{id}/{}", files.base_url, encode_file_name(&name));
-        Ok(Slot { put: format!("{get}?token={token}"), get })
+        let mut put = format!("{get}?token={token}");
+        // The type needs no signature, because the upload may state any other.
+        let media_type = upload::request(iq).and_then(|request| request.attr("content-type"));
+        if let Some(media_type) = media_type.filter(|text| (1..=MAX_MEDIA_TYPE_BYTES).contains(&text.len())) {
+            put.push_str("&type=");
+            put.extend(utf8_percent_encode(&media_type, ENCODED));
+        }
+        Ok(Slot { put, get })
     }
 }
 
@@ -156,7 +165,7 @@ fn shorten(mut name: String) -> String {
     name
 }
 
-/// Returns the name and the size. The media type comes with the upload.
+/// Returns the name and the size.
 fn parse_request(iq: &Stanza) -> Result<(String, u64), Refusal> {
     let attribute = |name| Some(upload::request(iq)?.attr(name)?.into_owned());
     // A dot at the end of a URL reads as punctuation, and clients resolve the segments `.` and `..`.

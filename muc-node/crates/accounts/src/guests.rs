@@ -9,12 +9,13 @@ use jid::BareJid;
 use warren_model::conversation::is_conversation;
 use warren_model::{ClientsConfig, GUEST_PREFIX, Guests, UnixMs};
 use warren_os::clock;
+use warren_room::store_tools::stored_copy;
 use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, CredentialRow, GuestLinkRow, Snapshot};
 
-use super::credentials::{self, new_token, token_hash};
+use super::credentials::{self, check_undamaged, link_hash, new_token, token_hash};
 use super::links::{self, Target};
 use super::manage::display_name;
-use super::{Account, Accounts, Error, Result, Token, random};
+use super::{Account, Accounts, Error, LinkTerms, Result, Token, creators, name_of, random};
 
 const MAX_UNINVITED_GUESTS: u64 = 10_000;
 const UNINVITED_GUEST_LIFETIME: Duration = Duration::from_hours(24);
@@ -102,7 +103,8 @@ impl Accounts {
         if self.settings().await?.clients.guests == Guests::Disabled {
             return Ok(None);
         }
-        let hash = token_hash(token);
+        check_undamaged(token)?;
+        let hash = link_hash(token);
         Ok(self.read(move |db| usable_link(db, &hash)).await?.map(GuestLink::from))
     }
 
@@ -112,7 +114,7 @@ impl Accounts {
         let link = self.guest_link(token).await?.ok_or_else(unusable)?;
         let (row, session, session_token) = self.prepare_guest(nick, link.expires_at).await?;
         let mut row = AccountRow { room: Some(link.room), link: Some(link.id), ..row };
-        let (account, hash) = (Account::new(&row, &self.current_settings()?.clients)?, token_hash(token));
+        let (account, hash) = (Account::new(&row, &self.current_settings()?.clients)?, link_hash(token));
         let version = self.write(move |tx| {
             let link = usable_link(tx, &hash)?.ok_or_else(unusable)?;
             tx.put_guest_link(&GuestLinkRow { uses: link.uses + 1, ..link })?;
@@ -127,9 +129,10 @@ impl Accounts {
     pub async fn create_guest_link(
         &self,
         room: BareJid,
-        lifetime: Duration,
+        LinkTerms { lifetime, creator }: LinkTerms<'_>,
         max_uses: u64,
     ) -> Result<(GuestLink, Token)> {
+        let creator = creator.map(name_of);
         let settings = self.settings().await?;
         let invalid = |message: &str| Err(Error::Invalid(message.to_owned()));
         if is_conversation(&room) {
@@ -167,9 +170,21 @@ impl Accounts {
             let link =
                 GuestLinkRow { id, token_hash, room, created_at, expires_at, max_uses, uses: 0, room_id, declared };
             tx.put_guest_link(&link)?;
+            if let Some(creator) = &creator {
+                creators::record_guest_link(tx, creator, id)?;
+            }
             Ok(link.into())
         });
         Ok((link.await?, Token(format!("{base}/invite/{}", token.expose()))))
+    }
+
+    /// Whether another site's user has shared the room by invitation. This site's administrators do not manage it.
+    pub async fn is_invited_copy(&self, room: &BareJid) -> Result<bool> {
+        let room = room.clone();
+        self.read(move |db| {
+            Ok(links::sharing_record(db, &room)?.is_some_and(|(_, it)| stored_copy::is_invited_copy(it)))
+        })
+        .await
     }
 
     /// Lists the links that have not expired, oldest first.

@@ -12,6 +12,7 @@ mod admins;
 mod bans;
 mod blocklists;
 mod conversations;
+mod creators;
 mod credentials;
 mod data;
 mod directory;
@@ -22,6 +23,7 @@ mod known_networks;
 mod links;
 mod login;
 mod manage;
+mod names;
 mod oidc;
 mod online;
 mod people;
@@ -34,6 +36,7 @@ mod sync;
 #[cfg(test)]
 mod tests;
 mod throttle;
+mod webhooks;
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -72,11 +75,13 @@ pub use self::guests::GuestLink;
 pub use self::inbox::erase_waiting_copies;
 pub use self::login::Exchange;
 pub use self::manage::{count_data, erase_data};
+pub use self::names::{WARNING_LABEL, derive_nick, suggest_username};
 pub use self::oidc::{Backoff, DueRefresh, OidcLogin, Refresh, TokenFate};
 use self::online::Online;
 use self::pool::Pool;
 pub use self::self_service::BrowserSession;
 use self::throttle::Throttle;
+pub use self::webhooks::{ListedWebhook, new_webhook_token};
 
 const READER_COUNT: usize = 2;
 /// More threads would let a flood of logins take the CPU away from the rooms.
@@ -362,6 +367,11 @@ impl Accounts {
         Ok(self.0.site_key.get_or_try_init(load).await?.0)
     }
 
+    /// The address of the web client, if it is on.
+    pub fn public_url(&self) -> Result<Option<String>> {
+        Ok(self.current_settings()?.clients.public_url.clone())
+    }
+
     fn current_settings(&self) -> Result<Arc<ClientSettings>> {
         self.0.settings.borrow().clone().ok_or_else(|| {
             Error::Invalid("the service has no accounts, because its MucService does not set spec.clients".to_owned())
@@ -433,11 +443,10 @@ fn name_of(account: &BareJid) -> String {
 /// Normalises what a user typed as an account's name, which may also be its whole address.
 fn parse_name(text: &str, config: &ClientsConfig) -> Result<String> {
     let localpart = text.rsplit_once('@').filter(|(_, domain)| domain.eq_ignore_ascii_case(&config.domain));
-    let name = NodePart::new(localpart.map_or(text, |(localpart, _)| localpart)).map_err(|_| {
-        let domain = &config.domain;
-        Error::Invalid(format!(
-            "{text:?} is not an account name: write the part before @{domain}, without spaces or \" & ' / : < >"
-        ))
+    let typed = localpart.map_or(text, |(localpart, _)| localpart);
+    let name = NodePart::new(typed).map_err(|_| {
+        let example = suggest_username(typed).unwrap_or_else(|| "ann.lee".to_owned());
+        Error::Invalid(format!("{text:?} is not a username: use one word, such as {example}"))
     })?;
     Ok(name.as_str().to_owned())
 }

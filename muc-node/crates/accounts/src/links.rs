@@ -42,12 +42,15 @@ pub(super) fn target(db: &mut Snapshot<'_>, link: &GuestLinkRow) -> Result<Targe
 
 /// Whether `room` is a copy of another site's members-only room. Only that site appoints members.
 pub(super) fn is_closed_copy(db: &mut Snapshot<'_>, room: &BareJid) -> Result<bool> {
-    let Some(stored) = db.room(room)? else { return Ok(false) };
+    let Some((id, record)) = sharing_record(db, room)? else { return Ok(false) };
+    Ok(stored_copy::is_copy(record)
+        && db.room_config(id)?.as_deref().and_then(stored_config).is_none_or(|config| config.members_only))
+}
+
+pub(super) fn sharing_record(db: &mut Snapshot<'_>, room: &BareJid) -> Result<Option<(RoomId, RecordRow)>> {
+    let Some(stored) = db.room(room)? else { return Ok(None) };
     let key = stored_copy::record_key(room);
-    if !db.room_record(stored.id, &key)?.is_some_and(|body| stored_copy::is_copy(RecordRow { key, body })) {
-        return Ok(false);
-    }
-    Ok(db.room_config(stored.id)?.as_deref().and_then(stored_config).is_none_or(|config| config.members_only))
+    Ok(db.room_record(stored.id, &key)?.map(|body| (stored.id, RecordRow { key, body })))
 }
 
 /// The links that must be bound to their room, or ended.

@@ -9,12 +9,13 @@ use warren_os::clock;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Snapshot, Transaction};
 
+use super::creators::end_links_of;
 use super::credentials::{self, new_credential};
 use super::push::delete_topic;
 use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
 
 const MAX_GROUPS: usize = 1000;
-pub(super) const MAX_DISPLAY_NAME_CHARS: usize = 64;
+const MAX_DISPLAY_NAME_CHARS: usize = 64;
 
 pub(super) fn check_group_count(groups: &BTreeSet<String>) -> Result<()> {
     match groups.len() {
@@ -49,8 +50,8 @@ pub(super) fn new_row(name: String, kind: AccountKind) -> AccountRow {
     AccountRow::new(name, kind, (Vec::new(), 0), clock::wall())
 }
 
-/// Stores an account with a new password. This ends all its other credentials, its ntfy topic, and its sign-up or reset
-/// link.
+/// Stores an account with a new password. This ends all its other credentials, its ntfy topic, its sign-up or reset link,
+/// and the links that it has created.
 pub(super) fn put_with_password(
     tx: &mut Transaction<'_>,
     row: &mut AccountRow,
@@ -59,6 +60,7 @@ pub(super) fn put_with_password(
     (row.salt, row.iterations) = (password.salt.clone(), password.iterations.into());
     tx.put_account(row)?;
     tx.delete_links_for(&row.name)?;
+    end_links_of(tx, &row.name)?;
     credentials::revoke(tx, &row.name, |_| true)?;
     delete_topic(tx, &row.name)?;
     credentials::insert(tx, new_credential(&row.name, CredentialKind::Password, scram::encode(password)))
@@ -99,6 +101,7 @@ impl Accounts {
         check_groups(&groups)?;
         let mut row =
             AccountRow { groups, ..new_row(parse_new_name(username, &settings.clients)?, AccountKind::Local) };
+        self.check_distinct(&row.name)?;
         let account = Account::new(&row, &settings.clients)?;
         let version = self.write(move |tx| {
             check_unused(tx, &row.name)?;
@@ -135,7 +138,7 @@ impl Accounts {
             row.disabled = disabled;
             if disabled {
                 tx.delete_links_for(&row.name)?;
-                tx.delete_links_by(&row.name)?;
+                end_links_of(tx, &row.name)?;
                 delete_topic(tx, &row.name)?;
             }
             credentials::revoke(tx, &row.name, |credential| disabled && credential.kind == CredentialKind::Session)
@@ -173,6 +176,7 @@ impl Accounts {
             if row.kind == AccountKind::Declared {
                 check_local(&row)?;
             }
+            end_links_of(tx, &name)?;
             tx.delete_account(&name)?;
             Account::new(&row, &settings.clients)
         })
@@ -211,7 +215,7 @@ pub fn count_data(db: &mut Snapshot<'_>, name: &str) -> Result<Option<usize>, St
 /// number. The account itself stays. Deleting it would lift a block on it, and free its name for another person.
 pub fn erase_data(tx: &mut Transaction<'_>, name: &str) -> Result<Option<usize>, StoreError> {
     tx.delete_links_for(name)?;
-    tx.delete_links_by(name)?;
+    end_links_of(tx, name)?;
     let (Some(row), count) = (tx.account(name)?, count_data(tx, name)?) else { return Ok(None) };
     tx.items(name, None)?.iter().try_for_each(|item| tx.delete_item(name, &item.collection, &item.id))?;
     tx.take_inbox(name, clock::wall())?;

@@ -2,11 +2,12 @@
 
 mod choices;
 mod filter;
+mod pacing;
 mod seen;
 mod targets;
 
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::HashMap;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,13 +16,14 @@ use std::time::Duration;
 use jid::BareJid;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
-use tokio::time::{Instant, sleep_until, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use warren_model::gcra::{Keyed, Rate};
 use warren_model::notification::{Notification, PushRequest, Reason};
 use warren_model::push::Push;
 use warren_os::clock;
 
 pub(super) use self::choices::follower_groups;
+use self::pacing::{COMBINING_PERIOD, Pacer};
 pub(super) use self::targets::{delete_topic, has_topic};
 use super::{Account, Accounts, Error, Host, Result, address, name_of};
 
@@ -40,6 +42,7 @@ pub(super) struct State {
     runtime: Handle,
     urgent: Queue,
     ordinary: Queue,
+    pacer: Mutex<Pacer>,
     tests: Mutex<Keyed<BareJid>>,
 }
 
@@ -85,7 +88,11 @@ impl Queue {
 
 impl State {
     pub fn new(runtime: Handle) -> Self {
-        Self { runtime, urgent: Queue::new(), ordinary: Queue::new(), tests: Mutex::default() }
+        Self { runtime, urgent: Queue::new(), ordinary: Queue::new(), pacer: Mutex::default(), tests: Mutex::default() }
+    }
+
+    fn pacer(&self) -> MutexGuard<'_, Pacer> {
+        self.pacer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn queue(&self, notification: &Notification) -> &Queue {
@@ -128,28 +135,65 @@ impl Accounts {
         let (occupants, others): (Vec<_>, Vec<_>) =
             recipients.into_iter().partition(|(user, _)| is_new && present.contains(user));
         let notifications = [vec![notification], earlier].concat();
-        self.push_to(&notifications, others).await?;
+        self.push_to(&notifications, others, Self::admit_page).await?;
         if !occupants.is_empty() {
             sleep_until(read_by).await;
-            self.push_to(&notifications, occupants).await?;
+            self.push_to(&notifications, occupants, Self::admit_page).await?;
         }
         Ok(())
     }
 
-    /// Sends each recipient the first of `notifications` that passes the filter.
-    async fn push_to(&self, notifications: &[Arc<Notification>], mut recipients: Vec<(BareJid, Reason)>) -> Result<()> {
+    /// Selects for each recipient the first of `notifications` that passes the filter, and sends it if `admit` agrees.
+    async fn push_to(
+        &self,
+        notifications: &[Arc<Notification>],
+        mut recipients: Vec<(BareJid, Reason)>,
+        admit: fn(&Self, &Push) -> bool,
+    ) -> Result<()> {
         for notification in notifications {
-            let mut notified = HashSet::new();
+            // One decision covers all devices of an account.
+            let mut admitted = HashMap::new();
             for page in recipients.chunks(PAGE_RECIPIENTS) {
                 let _turn = self.0.push.queue(notification).turn.lock().await;
                 for push in self.select_pushes(notification.clone(), page.to_vec()).await? {
-                    notified.insert(push.account.clone());
-                    self.0.host.push(push);
+                    if *admitted.entry(push.account.clone()).or_insert_with(|| admit(self, &push)) {
+                        self.0.host.push(push);
+                    }
                 }
             }
-            recipients.retain(|(user, _)| !notified.contains(&name_of(user)));
+            recipients.retain(|(user, _)| !admitted.contains_key(&name_of(user)));
         }
         Ok(())
+    }
+
+    /// Applies the limits on pages. A page above them is sent later, combined with others.
+    fn admit_page(&self, push: &Push) -> bool {
+        if !push.notification.is_urgent {
+            return true;
+        }
+        let mut pacer = self.0.push.pacer();
+        let is_scheduled = pacer.has_excess();
+        let is_admitted = pacer.admit(&push.account, &push.notification, clock::boot());
+        if !is_admitted && !is_scheduled {
+            self.0.push.runtime.spawn(self.clone().send_combined_pages());
+        }
+        is_admitted
+    }
+
+    async fn send_combined_pages(self) {
+        sleep(COMBINING_PERIOD).await;
+        let combined = self.0.push.pacer().take_combined();
+        let send = async {
+            let settings = self.current_settings()?;
+            for (pages, accounts) in combined {
+                let users = accounts.iter().filter_map(|account| address(account, &settings.clients).ok());
+                self.push_to(&pages, users.map(|user| (user, Reason::Personal)).collect(), |_, _| true).await?;
+            }
+            Ok::<_, Error>(())
+        };
+        if !matches!(timeout(MAX_REQUEST_AGE, send).await, Ok(Ok(()))) {
+            self.0.push.urgent.report_drop(&*self.0.host);
+        }
     }
 
     pub(super) async fn select_pushes(

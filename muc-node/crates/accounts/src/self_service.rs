@@ -2,7 +2,6 @@
 
 use std::net::IpAddr;
 
-use jid::ResourcePart;
 use warren_crds::password::{self, MAX_PASSWORD_BYTES, MIN_PASSWORD_CHARS, SALT_BYTES};
 use warren_model::UnixMs;
 use warren_os::clock;
@@ -10,7 +9,8 @@ use warren_store::accounts::{AccountKind, CredentialKind, CredentialRow};
 
 use super::credentials::{is_valid, revoke, token_hash};
 use super::data::{load_data, max_data_bytes, store_changes};
-use super::manage::{MAX_DISPLAY_NAME_CHARS, check_local, put_with_password};
+use super::manage::{check_local, put_with_password};
+use super::names::parse_display_name;
 use super::{Account, Accounts, Avatar, Error, Result, existing, random, scram};
 
 /// A browser that is logged in, without its token.
@@ -26,16 +26,6 @@ pub struct BrowserSession {
     pub is_current: bool,
 }
 
-pub(super) fn parse_display_name(text: &str) -> Result<String> {
-    let nick = ResourcePart::new(text).map(|nick| nick.as_str().trim().to_owned()).unwrap_or_default();
-    if !(1..=MAX_DISPLAY_NAME_CHARS).contains(&nick.chars().count()) {
-        return Err(Error::Invalid(format!(
-            "write a name of 1 to {MAX_DISPLAY_NAME_CHARS} visible characters, in one writing direction"
-        )));
-    }
-    Ok(nick)
-}
-
 pub(super) fn check_password_length(new: &str) -> Result<()> {
     if new.chars().count() < MIN_PASSWORD_CHARS || new.len() > MAX_PASSWORD_BYTES {
         return Err(Error::Invalid(format!(
@@ -46,7 +36,7 @@ pub(super) fn check_password_length(new: &str) -> Result<()> {
 }
 
 impl Accounts {
-    /// Sets the name under which the web client joins rooms.
+    /// Sets the name that other people see.
     pub async fn set_display_name(&self, account: &Account, text: &str) -> Result<()> {
         if account.kind == AccountKind::Oidc {
             return Err(Error::Invalid("your name comes from your company account: change it there".to_owned()));

@@ -12,9 +12,9 @@ use warren_os::clock;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountRow, BookmarkedRoom, Meta, Snapshot};
 
-use super::data::MAX_BOOKMARKS_BY_USERS;
+use super::data::omitted_bookmarks;
 use super::directory::Directory;
-use super::{Accounts, Error, Result, account_links, address, blocklists, links, manage, people, push};
+use super::{Accounts, Error, Result, account_links, address, blocklists, creators, links, manage, people, push};
 
 /// The longest time for which a node acts on an outdated account while the store is reachable.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -55,6 +55,8 @@ struct Follower {
     directory: Directory,
     /// Whether there were administrators when the links for the first one were last settled.
     had_admins: Option<bool>,
+    /// The administrators for whom the links of former ones were last ended.
+    admins: Option<BTreeSet<BareJid>>,
     blocklists: Blocklists,
     /// Whether the last poll has passed blocklists or followers to the rooms.
     has_new_choices: bool,
@@ -143,6 +145,7 @@ impl Follower {
         }
         self.apply(accounts, &changes, &settings);
         self.settle_first_admin(accounts, &settings, is_new).await;
+        self.end_links_of_dismissed_admins(accounts, &settings).await;
         if let Some(groups) = self.directory.take_change() {
             accounts.0.host.set_groups(groups).await;
         }
@@ -171,13 +174,27 @@ impl Follower {
     }
 
     async fn settle_first_admin(&mut self, accounts: &Accounts, settings: &Arc<ClientSettings>, is_new: bool) {
-        let has_admins = self.directory.has_admins();
+        let has_admins = !self.directory.admins().is_empty();
         if settings.clients.admin_group.is_some() && (is_new || self.had_admins != Some(has_admins)) {
             let settings = settings.clone();
             let result = accounts.write(move |tx| account_links::settle_first_admin(tx, &settings)).await;
             // A failure has been logged, and the next poll retries.
             self.had_admins = result.is_ok().then_some(has_admins);
         }
+    }
+
+    /// Rights can end through a command, the identity provider or the configuration. All of those pass through here.
+    async fn end_links_of_dismissed_admins(&mut self, accounts: &Accounts, settings: &Arc<ClientSettings>) {
+        let admins = self.directory.admins().iter().chain(&settings.service.staff.admins).cloned().collect();
+        if self.admins.as_ref() == Some(&admins) {
+            return;
+        }
+        let settings = settings.clone();
+        let result = accounts.write(move |tx| {
+            Ok(creators::dismissed(tx, &settings)?.iter().try_for_each(|name| creators::end_links_of(tx, name))?)
+        });
+        // A failure has been logged, and the next poll retries.
+        self.admins = result.await.is_ok().then_some(admins);
     }
 
     /// Rooms on any node change these bookmarks, so no version of an account reflects them.
@@ -191,8 +208,7 @@ impl Follower {
         #[expect(clippy::redundant_closure_for_method_calls, reason = "the path is not generic over the lifetime")]
         let rooms = accounts.0.poller.run(|store| store.read(|db| db.bookmarked_rooms())).await?;
         let rooms = rooms.map_err(|error| Error::Unavailable(error.to_string()))?;
-        let omitted = rooms.iter().filter(|room| room.is_by_user).skip(MAX_BOOKMARKS_BY_USERS);
-        accounts.0.host.report_omitted_bookmarks(omitted.map(|room| room.jid.clone()).collect());
+        accounts.0.host.report_omitted_bookmarks(omitted_bookmarks(&rooms).cloned().collect());
         if rooms != self.bookmarked_rooms {
             self.bookmarked_rooms = rooms;
             self.outdated = accounts.online().outdate_all();

@@ -4,6 +4,7 @@ export type Reply = Partial<{ status: Status; peering: Peering; room: Room; note
 
 export interface Status {
   domain: string;
+  siteNames?: Record<string, string>;
   nodes: NodeStatus[];
   peers: PeerSummary[];
   files?: { usedBytes: number; quotaBytes: number; peers: { waiting: number }[] };

@@ -5,7 +5,7 @@
 import { badge, byId, html, icon, update } from "./dom.js";
 import { PEERING_LEVELS, bytes, counted, number, rank, time } from "./format.js";
 
-/** @typedef {{ peer: PeerSummary, level: Level, state: string }} RankedPeer */
+/** @typedef {{ peer: PeerSummary, name: string, level: Level, state: string }} RankedPeer */
 
 /** With more peer sites than this, a tally replaces their picture, and similar problems are combined. */
 export const MAX_DRAWN_PEERS = 10;
@@ -23,6 +23,15 @@ export function isAbsent(peer) {
 }
 
 /**
+ * @param {Status} status
+ * @param {string} domain
+ * @returns {string}
+ */
+export function siteName({ siteNames = {} }, domain) {
+  return new Map(Object.entries(siteNames)).get(domain) ?? domain;
+}
+
+/**
  * The state of the site if it is absent, and otherwise that of its worst peering.
  * @param {PeerSummary} peer
  * @returns {[Level, string]}
@@ -30,8 +39,8 @@ export function isAbsent(peer) {
 function peerState({ site, state, bytesReceived, link }) {
   const absence = ABSENCE_LEVELS[site.state];
   const isReconnecting = site.state === "Offline" && state === "Joined";
-  if (absence && !isReconnecting) return [absence, site.state];
-  if (state === "Idle" && site.state === "Connected") return ["ok", "Connected"];
+  if (absence && !isReconnecting) return [absence, site.state === "Offline" ? "Unreachable" : site.state];
+  if (state === "Joined" || (state === "Idle" && site.state === "Connected")) return ["ok", "Connected"];
   if (state === "Idle" && bytesReceived === 0 && !link?.authentication) return ["warning", "Untested"];
   return [PEERING_LEVELS[state], state];
 }
@@ -45,7 +54,7 @@ export function rankedPeers(status) {
   const peers = status.peers.map((peer) => {
     const [level, state] = peerState(peer);
     const hasProblems = level !== "error" && Boolean(peer.site.report?.problems.length);
-    return { peer, level: levelOf(status, peer.domain, hasProblems ? "warning" : level), state };
+    return { peer, name: siteName(status, peer.domain), level: levelOf(status, peer.domain, hasProblems ? "warning" : level), state };
   });
   // The lag of a healthy peer changes all the time, and must not move its row.
   peers.sort((a, b) => (b.level === "ok" ? 0 : b.peer.lagMillis) - (a.level === "ok" ? 0 : a.peer.lagMillis));
@@ -92,27 +101,33 @@ export function renderVerdict(level, title, detail) {
 /** @param {Status} status */
 export function renderHealth(status) {
   const { domain, nodes, peers, problems } = status;
-  update(byId("domain"), [new Text(domain)]);
+  update(byId("domain"), [new Text(siteName(status, domain))]);
 
   const errors = problems.filter((problem) => problem.severity === "Error").length;
   const warnings = counted(problems.length - errors, "warning");
   const troubled = peers.filter(({ site }) => site.report?.problems.length).length;
-  if (errors > 0) renderVerdict("error", "Users are affected", `${counted(errors, "error")}, ${warnings}`);
+  const outages = problems.filter(({ severity, reason }) => severity === "Error" && reason === "PeerUnreachable").length;
+  if (errors > 0 && errors === outages) renderVerdict("warning", "Working", `Cannot reach ${counted(outages, "site")}; messages wait`);
+  else if (errors > 0) renderVerdict("error", "Users are affected", `${counted(errors, "error")}, ${warnings}`);
   else if (problems.length > 0) renderVerdict("warning", "Needs attention", `${warnings}; users are not affected`);
   else if (troubled > 0) renderVerdict("warning", "Needs attention", `Problems on ${counted(troubled, "other site")}; none here`);
   else renderVerdict("ok", "Healthy", "No problems");
 
   update(byId("figures"), [
-    figure("Nodes ready", `${nodes.filter((node) => node.ready).length} of ${nodes.length}`),
+    ...(nodes.length > 1 ? [figure("Nodes ready", `${nodes.filter((node) => node.ready).length} of ${nodes.length}`)] : []),
     figure("Sessions", total(nodes.map((node) => node.sessions))),
-    figure("Peerings joined", `${total(peers.map((peer) => peer.joined))} of ${total(peers.map((peer) => peer.peerings))}`),
+    figure("Rooms in sync", `${total(peers.map((peer) => peer.joined))} of ${total(peers.map((peer) => peer.peerings))}`),
     figure("Backlog", total(peers.map((peer) => peer.backlog))),
     ...fileFigures(status),
   ]);
 
   byId("problems-section").hidden = problems.length === 0;
-  const items = problems.flatMap((problem) => {
-    const similar = problems.filter((it) => it.reason === problem.reason && it.severity === problem.severity && it.remedy === problem.remedy);
+  const named = problems.map((problem) => {
+    // The table of sites has the time of the last contact, in local time.
+    return { ...problem, subject: siteName(status, problem.subject), message: problem.message.replace(/^last connected at \S+; /, "") };
+  });
+  const items = named.flatMap((problem) => {
+    const similar = named.filter((it) => it.reason === problem.reason && it.severity === problem.severity && it.remedy === problem.remedy);
     if (peers.length <= MAX_DRAWN_PEERS || similar.length <= MAX_SIMILAR_PROBLEMS) return problemItem(problem, nodes.length > 1);
     if (problem !== similar[0]) return [];
     const examples = similar.slice(0, MAX_SIMILAR_PROBLEMS).map(({ subject }) => subject);
@@ -130,7 +145,7 @@ function fileFigures({ files }) {
   if (!files) return [];
   return [
     figure(`Files, of ${bytes(files.quotaBytes)}`, bytes(files.usedBytes)),
-    figure("Files waiting", total(files.peers.map((peer) => peer.waiting))),
+    ...(files.peers.some((peer) => peer.waiting > 0) ? [figure("Files waiting", total(files.peers.map((peer) => peer.waiting)))] : []),
   ];
 }
 

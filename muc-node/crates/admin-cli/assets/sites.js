@@ -5,7 +5,7 @@
 /** @import { RankedPeer } from "./health.js" */
 import { badge, byId, html, icon, svg, update } from "./dom.js";
 import { bytes, counted, duration, number, rank, time } from "./format.js";
-import { MAX_DRAWN_PEERS, isAbsent, levelOf, nodeState, rankedPeers } from "./health.js";
+import { MAX_DRAWN_PEERS, isAbsent, levelOf, nodeState, rankedPeers, siteName } from "./health.js";
 
 /** @typedef {{ x: number, width: number }} Column */
 /** @typedef {{ x: number, y: number }} Point */
@@ -26,7 +26,10 @@ const MAX_NODES = 6;
 export function renderSites(status) {
   const peers = rankedPeers(status);
   const isFleet = peers.length > MAX_DRAWN_PEERS;
+  // The picture already has all of a single node's facts that matter, and a room needs a row only if it has a problem.
   byId("peers").hidden = peers.length === 0;
+  byId("nodes").hidden = status.nodes.length === 1;
+  byId("peerings").hidden = status.nodes.length === 1 && peers.every(({ peer }) => peer.joined === peer.peerings || isAbsent(peer));
   update(byId("sites"), [isFleet ? tally(peers) : picture(status, peers)]);
 }
 
@@ -38,10 +41,10 @@ export function renderSites(status) {
 function tally(peers) {
   const counts = peers.flatMap((first) => {
     const similar = peers.filter(({ level, state }) => level === first.level && state === first.state);
-    const remark = first.level !== "ok" && ["Joined", "Connected"].includes(first.state) ? ", with problems" : "";
+    const remark = first.level !== "ok" && first.state === "Connected" ? ", with problems" : "";
     return first === similar[0] ? badge(first.level, `${number(similar.length)} ${first.state}${remark}`) : [];
   });
-  const icons = peers.map(({ peer, level, state }) => html("span", { title: `${peer.domain}: ${state}` }, icon(level)));
+  const icons = peers.map(({ name, level, state }) => html("span", { title: `${name}: ${state}` }, icon(level)));
   return html("div", { class: "tally" }, html("p", {}, ...counts), html("div", { "aria-hidden": "true" }, ...icons));
 }
 
@@ -63,7 +66,7 @@ function picture(status, peers) {
     parts.push(peerSite(peer, middle, middle + (index - (peers.length - 1) / 2) * PEER_PITCH));
   });
   if (peers.length === 0) parts.push(text("note", PEERS.x, middle + 4, "No peer sites are configured"));
-  const description = peers.map(({ peer, state }) => `${peer.domain} is ${state}, backlog ${peer.backlog}`).join("; ");
+  const description = peers.map(({ peer, name, state }) => `${name} is ${state}, backlog ${peer.backlog}`).join("; ");
   const attributes = { viewBox: `${left} 0 ${WIDTH - left} ${height}`, class: left > 0 ? "narrow" : "", role: "img", "aria-label": description || "No peer sites" };
   return svg("svg", attributes, ...parts);
 }
@@ -99,7 +102,7 @@ function site(status, rows, top, height) {
   return svg(
     "g",
     { class: "local" },
-    card(SITE, top, height, status.domain || "No service", [`This site, ${counted(status.nodes.length, "node")}`]),
+    card(SITE, top, height, siteName(status, status.domain) || "No service", [`This site, ${counted(status.nodes.length, "node")}`]),
     svg("path", { class: "rule", d: `M${x} ${top + SITE_HEADER_HEIGHT}h${width}` }),
     ...lines,
   );
@@ -142,7 +145,7 @@ function servers(status, middle) {
  * @param {number} y The vertical position of the peer.
  * @returns {SVGElement}
  */
-function peerSite({ peer, level, state }, middle, y) {
+function peerSite({ peer, name, level, state }, middle, y) {
   const labelX = PEERS.x - (y === middle ? (PEERS.x - SITE.x - SITE.width) / 2 : 96);
   const backlog = peer.backlog > 0 ? `Backlog ${number(peer.backlog)}, lag ${duration(peer.lagMillis)}` : "No backlog";
   return svg(
@@ -151,7 +154,7 @@ function peerSite({ peer, level, state }, middle, y) {
     svg("title", {}, [peer.domain, peer.reason].filter(Boolean).join(": ")),
     link({ x: SITE.x + SITE.width, y: middle }, { x: PEERS.x, y }, labelX, level, state),
     text("note centre", labelX, y + 32, peer.site.expires ? "" : backlog),
-    card(PEERS, y - CARD_HEIGHT / 2, CARD_HEIGHT, peer.domain, peerLines(peer)),
+    card(PEERS, y - CARD_HEIGHT / 2, CARD_HEIGHT, name, peerLines(peer)),
   );
 }
 
@@ -162,7 +165,7 @@ function peerSite({ peer, level, state }, middle, y) {
 function peerLines(peer) {
   const { state, expires, lastContact, report } = peer.site;
   if (expires) return ["Has not joined", `${state === "Expired" ? "Expired" : "Expires"} ${time(new Date(expires))}`];
-  const joined = `${number(peer.joined)} of ${counted(peer.peerings, "peering")} joined`;
+  const joined = `${number(peer.joined)} of ${counted(peer.peerings, "room")} in sync`;
   if (isAbsent(peer) && lastContact) return [joined, `Last seen ${time(new Date(lastContact))}`];
   if (report?.problems.length) return [joined, `Reports ${counted(report.problems.length, "problem")}`];
   return [joined, `${bytes(peer.bytesSent)} sent, ${bytes(peer.bytesReceived)} received`];

@@ -214,8 +214,8 @@ function reportedProblems({ site: { report } }) {
 }
 
 /** @type {Table<RankedPeer>} */
-export const peers = new Table("peers", "Peer sites", 1, [
-  { title: "Site", value: ({ peer }) => peer.domain },
+export const peers = new Table("peers", "Other sites", 1, [
+  { title: "Site", value: ({ name }) => name },
   {
     title: "State",
     value: ({ level, state }) => `${rank(level)} ${state}`,
@@ -232,7 +232,7 @@ export const peers = new Table("peers", "Peer sites", 1, [
     value: ({ peer }) => peer.site.lastContact ?? "",
     cell: ({ peer }) => (peer.site.state === "Connected" ? "Now" : optionalTime(peer.site.lastContact ?? null)),
   },
-  { title: "Rooms joined", value: ({ peer }) => peer.joined, cell: ({ peer }) => `${peer.joined} of ${peer.peerings}`, numeric: true },
+  { title: "Rooms in sync", value: ({ peer }) => peer.joined, cell: ({ peer }) => `${peer.joined} of ${peer.peerings}`, numeric: true },
   { title: "Backlog", value: ({ peer }) => peer.backlog, numeric: true },
   { title: "Lag", value: ({ peer }) => peer.lagMillis, cell: ({ peer }) => duration(peer.lagMillis), numeric: true },
 ]);
@@ -282,7 +282,7 @@ export const recovery = new Table("recovery", "Recovery from peers", 1, [
 ]);
 
 /** @type {Table<Peering>} */
-export const peerings = new Table("peerings", "Peerings", 2, [
+export const peerings = new Table("peerings", "Shared rooms", 2, [
   { title: "Room", value: (peering) => peering.room },
   { title: "Peer", value: (peering) => peering.peer },
   {
@@ -303,6 +303,6 @@ export const rooms = new Table("rooms", "Rooms", 4, [
   { title: "Title", value: (room) => room.title },
   { title: "Origin", value: (room) => (room.detached ? "Detached copy" : ORIGINS[room.origin]) },
   { title: "Node", value: (room) => room.node ?? "–" },
-  { title: "Local occupants", value: (room) => room.localOccupants, numeric: true },
-  { title: "Remote occupants", value: (room) => room.remoteOccupants, numeric: true },
+  { title: "People here", value: (room) => room.localOccupants, numeric: true },
+  { title: "People on other sites", value: (room) => room.remoteOccupants, numeric: true },
 ]);

@@ -76,7 +76,7 @@ fn read_password(console: &mut Console) -> anyhow::Result<Secret> {
     Ok(Secret(password::format_hash(&hash)))
 }
 
-fn minute(time: Timestamp) -> String {
+pub fn minute(time: Timestamp) -> String {
     time.strftime("%Y-%m-%dT%H:%MZ").to_string()
 }
 
@@ -176,7 +176,7 @@ struct Created {
 }
 
 /// Prints only the new secret on standard output, so that a script can capture it.
-async fn create(
+pub async fn create(
     request: AccountRequest,
     output: Output,
     service: &dyn Service,

@@ -78,7 +78,11 @@ pub(crate) async fn complete(service: &dyn Service, mut request: Request) -> Res
         | Request::Log { room, .. }
         | Request::Search { room, .. }
         | Request::Destroy { room, .. }
-        | Request::Accounts(AccountRequest::CreateGuestLink { room, .. }) => (Some(room), None),
+        | Request::Accounts(
+            AccountRequest::CreateGuestLink { room, .. }
+            | AccountRequest::CreateWebhook { room, .. }
+            | AccountRequest::RevokeWebhook { room, .. },
+        ) => (Some(room), None),
         Request::Bans { room } | Request::Announce { room, .. } => (room.as_mut(), None),
         Request::Kick { room, user, .. } | Request::Ban { room, user, .. } | Request::Unban { room, user } => {
             (room.as_mut(), Some(user))

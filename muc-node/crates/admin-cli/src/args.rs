@@ -66,6 +66,9 @@ pub enum Command {
     /// Manage the links that invite guests to a room
     #[command(subcommand)]
     GuestLink(GuestLinkCommand),
+    /// Manage the webhooks through which programs post to rooms
+    #[command(subcommand)]
+    Webhook(crate::WebhookCommand),
     /// Write a consistent copy of a running site's database
     ///
     /// Only its owner can read the file, and it gets its name only after it is complete. kubectl warren can also dump

@@ -23,6 +23,7 @@ mod table;
 #[cfg(test)]
 mod testing;
 mod units;
+mod webhooks;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -34,6 +35,7 @@ pub use self::args::{Command, EraseArgs, ExportArgs, Format, LogArgs, Output, Ov
 use self::console::Console;
 pub use self::generate::Generate;
 pub use self::table::Table;
+pub use self::webhooks::WebhookCommand;
 
 /// Runs a command and prints its result. `program` is the name that prefixes remarks on standard error.
 ///
@@ -98,6 +100,7 @@ async fn dispatch(command: &Command, shared: Arc<dyn Service>, console: &mut Con
         Command::Account(command) => accounts::account(command, service, console).await,
         Command::AppPassword(command) => accounts::app_password(command, service, console).await,
         Command::GuestLink(command) => accounts::guest_link(command, service, console).await,
+        Command::Webhook(command) => webhooks::run(command, service, console).await,
         Command::Backup(args) => backup::run(args, service, console).await,
         Command::Dashboard(args) => dashboard::run(args, shared, console).await,
     }?;

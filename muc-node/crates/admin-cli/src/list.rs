@@ -24,10 +24,10 @@ pub async fn peers(
     if output.is_json() {
         return console.json(&peerings);
     }
-    let status = Call::start(service, Request::Status).all(console, variant!(Status)).await?;
-    let mut sites: Vec<_> = status.into_iter().flat_map(|status| status.peers).collect();
+    let mut status =
+        Call::start(service, Request::Status).all(console, variant!(Status)).await?.pop().unwrap_or_default();
     // The status is sampled once a second, so it can be older than the peerings.
-    for site in sites.iter_mut().filter(|site| site.is_untested()) {
+    for site in status.peers.iter_mut().filter(|site| site.is_untested()) {
         let of_site = peerings.iter().filter(|peering| peering.peer.domain().as_str() == site.domain);
         let states = of_site.map(|peering| peering.state);
         site.peerings = states.clone().count() as u64;
@@ -35,8 +35,8 @@ pub async fn peers(
         site.state = states.max().unwrap_or_default();
     }
     let now = Timestamp::now();
-    if !all && sites.len() > fleet::MAX_LISTED_SITES {
-        return fleet::print_sites(&sites, true, now, console);
+    if !all && status.peers.len() > fleet::MAX_LISTED_SITES {
+        return fleet::print_sites(&status, true, now, console);
     }
     peerings.sort_by_key(fleet::urgency);
     let listed: Vec<_> = peerings.iter().filter(|peering| all || !peering.conversation).cloned().collect();
@@ -62,10 +62,10 @@ pub async fn peers(
         console.line(format_args!("--all also lists {}.", counted(count, "private conversation")))?;
     }
     print_constrained_links(&peerings, console)?;
-    if !sites.is_empty() {
+    if !status.peers.is_empty() {
         console.line("")?;
     }
-    fleet::print_sites(&sites, false, now, console)
+    fleet::print_sites(&status, false, now, console)
 }
 
 /// Prints a second table if any of the peerings uses a constrained link.

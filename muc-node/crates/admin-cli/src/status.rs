@@ -12,7 +12,7 @@ use crate::args::OverviewArgs;
 use crate::build::version_text;
 use crate::call::{Call, variant};
 use crate::console::{Console, Mark};
-use crate::fleet::{MAX_LISTED_SITES, details};
+use crate::fleet::{MAX_LISTED_SITES, details, label};
 use crate::units::{Age, Bytes, counted};
 
 /// If more connections of one kind are up, the report shows only their number.
@@ -68,12 +68,15 @@ impl Report<'_> {
             console.line("This is a summary. --all lists every peer and problem.")?;
         }
 
-        let service = if domain.is_empty() { "The service" } else { domain };
+        let service = if domain.is_empty() { "The service" } else { self.status.site_name(domain) };
         let errors = problems.iter().filter(|problem| problem.severity == Severity::Error).count();
         let warnings = counted(problems.len() - errors, "warning");
         console.line(match (errors, problems.len()) {
             (0, 0) => format!("{service} is healthy."),
             (0, _) => format!("{service} works, with {warnings}."),
+            _ if !self.status.is_degraded() => {
+                format!("{service} works, but cannot reach {}. Messages wait for the link.", counted(errors, "site"))
+            }
             _ => format!("{service} is degraded, and users are affected: {}, {warnings}.", counted(errors, "error")),
         })
     }
@@ -93,8 +96,8 @@ impl Report<'_> {
             }
             let Problem { reason, severity, remedy, .. } = group[0];
             console.check(mark(*severity), format_args!("{reason} ({} times)", group.len()))?;
-            for Problem { subject, message, .. } in &group[..MAX_SIMILAR_PROBLEMS] {
-                console.line(format_args!("    {subject}: {message}"))?;
+            for problem in &group[..MAX_SIMILAR_PROBLEMS] {
+                console.line(format_args!("    {}: {}", self.status.site_name(&problem.subject), problem.cause()))?;
             }
             console.line(format_args!("    and {} more", group.len() - MAX_SIMILAR_PROBLEMS))?;
             console.line(format_args!("    remedy: {remedy}"))?;
@@ -105,9 +108,14 @@ impl Report<'_> {
 
     fn print_problem(&self, problem: &Problem, console: &mut Console) -> anyhow::Result<()> {
         let Problem { reason, severity, subject, message, remedy, since, nodes } = problem;
-        console.check(mark(*severity), format_args!("{reason} ({subject}): {message}"))?;
+        if let Some(peer) = self.status.peers.iter().find(|peer| peer.domain == *subject && problem.is_outage()) {
+            console.check(mark(*severity), self.peer(peer).1)?;
+            console.line(format_args!("    cause:  {reason}: {}", problem.cause()))?;
+        } else {
+            console.check(mark(*severity), format_args!("{reason} ({}): {message}", self.status.site_name(subject)))?;
+        }
         if let Some(since) = since {
-            console.line(format_args!("    since:  {since:.0} ({} ago)", Age::between(*since, self.now)))?;
+            console.line(format_args!("    since:  {} ago", Age::between(*since, self.now)))?;
         }
         if self.status.nodes.len() > 1 && !nodes.is_empty() {
             console.line(format_args!("    nodes:  {}", nodes.join(", ")))?;
@@ -205,6 +213,7 @@ impl Report<'_> {
     fn connections(&self) -> Vec<Check> {
         let connections: Vec<_> = self
             .by_value(|node| node.connections.iter().map(|c| (c.up, c.kind.as_str(), c.remote.as_str(), &c.detail)))
+            .filter(|((_, _, remote, _), _)| self.status.outage_of(remote).is_none())
             .collect();
         let mut checks = Vec::new();
         for group in connections.chunk_by(|(a, _), (b, _)| (a.0, a.1) == (b.0, b.1)) {
@@ -233,8 +242,8 @@ impl Report<'_> {
         {
             let is_expired = expires.is_some_and(|expires| expires <= self.now);
             let validity = match expires {
-                Some(expires) if is_expired => format!("expired at {expires:.0}"),
-                Some(expires) => format!("expires at {expires:.0}, in {}", Age::between(self.now, expires)),
+                Some(expires) if is_expired => format!("expired {} ago", Age::between(expires, self.now)),
+                Some(expires) => format!("expires in {}", Age::between(self.now, expires)),
                 None => "has no known expiry".to_owned(),
             };
             let mark = self
@@ -244,9 +253,11 @@ impl Report<'_> {
         checks
     }
 
-    /// Lists the peers, the worst first. A summary names only the worst, and counts the others by state.
+    /// Lists the peers, the worst first. A summary names only the worst, and counts the others by state. An unreachable
+    /// peer appears among the problems instead, so that one outage is one entry.
     fn peers(&self) -> Vec<Check> {
-        let mut peers: Vec<_> = self.status.peers.iter().map(|peer| (self.peer(peer), peer)).collect();
+        let peers = self.status.peers.iter().filter(|peer| self.status.outage_of(&peer.domain).is_none());
+        let mut peers: Vec<_> = peers.map(|peer| (self.peer(peer), peer)).collect();
         peers.sort_by_key(|((mark, _), peer)| {
             Reverse((*mark, peer.state, peer.state_name(), (*mark != Mark::Ok).then_some(peer.lag_millis)))
         });
@@ -281,11 +292,11 @@ impl Report<'_> {
             let text = format!("{domain} is Untested: it has not connected yet; `peer check {domain}` tests it");
             return (self.grade(false, |problem| problem.subject == *domain), text);
         }
-        let mut text = format!("{domain} is {}", peer.state_name());
+        let mut text = format!("{} is {}", label(self.status, domain), peer.state_name());
         if !site.state.is_absent() {
-            let _ = write!(text, ", with {joined} of {} joined", counted(*peerings, "peering"));
+            let _ = write!(text, ", with {joined} of {} in sync", counted(*peerings, "room"));
         } else if let Some(time) = site.last_contact {
-            let _ = write!(text, ", last connected at {time:.0} ({} ago)", Age::between(time, self.now));
+            let _ = write!(text, ", last connected {} ago", Age::between(time, self.now));
         }
         if let Some(link) = peer.link.and_then(|link| link.describe()) {
             let _ = write!(text, " ({link})");
@@ -406,25 +417,39 @@ Connections
 ✓ 5 s2s connections are up
 
 Certificates
-! s2s certificate for rooms.lit expires at 2027-01-20T08:00:00Z, in 5d0h
+! s2s certificate for rooms.lit expires in 5d0h
 
 Peers
-! peer.lit is Unreachable, with 1 of 2 peerings joined, backlog 7, lag 1m1s: timed out
+! peer.lit is Unreachable, with 1 of 2 rooms in sync, backlog 7, lag 1m1s: timed out
 
 Problems
 × StoreUnavailable (store): cause\\n✓ forged
-    since:  2027-01-15T07:58:00Z (1m59s ago)
+    since:  1m59s ago
     nodes:  b
     remedy: Repair it.
 
 ! CertificateExpiring (s2s): cause\\n✓ forged
-    since:  2027-01-15T07:58:00Z (1m59s ago)
+    since:  1m59s ago
     nodes:  b
     remedy: Repair it.
 
 rooms.lit is degraded, and users are affected: 1 error, 1 warning.
 "
         );
+    }
+
+    #[test]
+    fn outage_is_one_entry_with_the_name_of_the_site() {
+        let mut node = node("a");
+        node["connections"] = json!([{"kind": "s2s", "remote": "hq.lit", "up": false}]);
+        let text = render(json!({
+            "domain": "ship.lit", "siteNames": {"ship.lit": "RV Aurora", "hq.lit": "Office"}, "nodes": [node],
+            "peers": [{"domain": "hq.lit", "state": "Unreachable", "site": {"state": "Offline"}}],
+            "problems": [problem("PeerUnreachable", "Error", "hq.lit")],
+        }));
+        let entries: Vec<_> = text.lines().filter(|line| line.starts_with(['×', '!'])).collect();
+        assert_eq!(entries, ["× Office (hq.lit) is Unreachable"]);
+        assert!(text.ends_with("RV Aurora works, but cannot reach 1 site. Messages wait for the link.\n"), "{text}");
     }
 
     #[tokio::test]

@@ -133,6 +133,27 @@ pub enum AccountRequest {
         /// The link's id.
         id: u64,
     },
+    /// Lists the declared and the created webhooks, one `Webhook` each.
+    Webhooks,
+    /// Creates a webhook. Yields its URL as `Secret`, and then one `Outcome`.
+    CreateWebhook {
+        /// The room to which it posts.
+        room: BareJid,
+        /// The last part of its URL.
+        name: String,
+        /// The name under which its messages appear.
+        nick: String,
+        /// The posts that are urgent.
+        #[serde(flatten)]
+        urgency: Urgency,
+    },
+    /// Deletes a created webhook.
+    RevokeWebhook {
+        /// Its room.
+        room: BareJid,
+        /// Its name.
+        name: String,
+    },
 }
 
 impl AccountRequest {
@@ -156,6 +177,9 @@ impl AccountRequest {
             Self::GuestLinks => "guest-link list",
             Self::CreateGuestLink { .. } => "guest-link create",
             Self::RevokeGuestLink { .. } => "guest-link revoke",
+            Self::Webhooks => "webhook list",
+            Self::CreateWebhook { .. } => "webhook create",
+            Self::RevokeWebhook { .. } => "webhook revoke",
         }
     }
 
@@ -166,6 +190,7 @@ impl AccountRequest {
             | Self::Get { .. }
             | Self::Links
             | Self::AppPasswords { .. }
+            | Self::Webhooks
             | Self::GuestLinks => Access::ReadPersonalData,
             _ => Access::ManageAccounts,
         }
@@ -249,4 +274,31 @@ pub struct GuestLink {
     pub uses: u64,
     /// The number of guests that it admits.
     pub max_uses: u64,
+}
+
+/// The posts of a webhook that are urgent, as in a FederatedRoom.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Urgency {
+    /// Every post is urgent.
+    pub urgent: bool,
+    /// An Alertmanager notification is urgent if a firing alert has one of these severities.
+    pub urgent_severities: BTreeSet<String>,
+}
+
+/// A webhook, without its token.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Webhook {
+    /// The room to which it posts.
+    pub room: BareJid,
+    /// The last part of its URL.
+    pub name: String,
+    /// The name under which its messages appear.
+    pub nick: String,
+    /// The posts that are urgent.
+    #[serde(flatten)]
+    pub urgency: Urgency,
+    /// `None` if a FederatedRoom declares the webhook.
+    pub created: Option<Timestamp>,
 }

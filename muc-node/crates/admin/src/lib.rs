@@ -19,7 +19,7 @@ mod status;
 
 use futures::stream::BoxStream;
 
-pub use self::accounts::{Account, AccountLink, AccountRequest, AppPassword, GuestLink, Secret};
+pub use self::accounts::{Account, AccountLink, AccountRequest, AppPassword, GuestLink, Secret, Urgency, Webhook};
 pub use self::error::{Error, ErrorKind};
 pub use self::link::{LinkBearer, LinkUsage};
 pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site, StandbyPart};

@@ -6,7 +6,7 @@ use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::{Account, AccountLink, AppPassword, CheckStep, GuestLink, Peering, Secret, Site, Status};
+use crate::{Account, AccountLink, AppPassword, CheckStep, GuestLink, Peering, Secret, Site, Status, Webhook};
 
 /// One item of the response to a [`Request`](crate::Request).
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -38,7 +38,9 @@ pub enum Reply {
     AppPassword(AppPassword),
     /// One guest link.
     GuestLink(GuestLink),
-    /// A new app password, or the URL of a new link.
+    /// One webhook.
+    Webhook(Webhook),
+    /// A new app password, or the URL of a new link or webhook.
     Secret(Secret),
     /// One JSON object in the format of `muc-node log --format json` and `muc-node export`.
     Record(Box<RawValue>),

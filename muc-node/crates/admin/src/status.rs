@@ -1,5 +1,7 @@
 //! The health of a service: its nodes, its peerings and its current problems.
 
+use std::collections::BTreeMap;
+
 use jid::BareJid;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -14,6 +16,9 @@ use crate::{LinkBearer, LinkUsage};
 pub struct Status {
     /// The room domain. It is empty while no MucService has been applied.
     pub domain: String,
+    /// The names that users see, by the room domain of each site that has one.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub site_names: BTreeMap<String, String>,
     /// The nodes, in the order of their names.
     pub nodes: Vec<NodeStatus>,
     /// The peerings with each peer site, in the order of their domains.
@@ -35,6 +40,21 @@ impl Status {
     /// Whether any problem affects users now.
     pub fn users_affected(&self) -> bool {
         self.problems.iter().any(|problem| problem.severity == Severity::Error)
+    }
+
+    /// Whether this site has an error of its own. An unreachable peer is none, because a ship at sea works as intended.
+    pub fn is_degraded(&self) -> bool {
+        self.problems.iter().any(|problem| problem.severity == Severity::Error && !problem.is_outage())
+    }
+
+    /// The name of the site with this room domain, or else the domain.
+    pub fn site_name<'a>(&'a self, domain: &'a str) -> &'a str {
+        self.site_names.get(domain).map_or(domain, String::as_str)
+    }
+
+    /// The problem that reports a peer as unreachable. It is shown as a part of that peer's entry.
+    pub fn outage_of(&self, domain: &str) -> Option<&Problem> {
+        self.problems.iter().find(|problem| problem.is_outage() && problem.subject == domain)
     }
 }
 
@@ -164,6 +184,19 @@ pub struct Problem {
     pub nodes: Vec<String>,
 }
 
+impl Problem {
+    /// Whether the problem is that a peer cannot be reached.
+    pub fn is_outage(&self) -> bool {
+        self.reason == "PeerUnreachable"
+    }
+
+    /// The message without the time of the last contact, which the peer's entry shows.
+    pub fn cause(&self) -> &str {
+        let rest = self.message.strip_prefix("last connected at ").and_then(|rest| rest.split_once("; "));
+        rest.map_or(&self.message, |(_, cause)| cause)
+    }
+}
+
 /// The severity of a [`Problem`], in descending order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Severity {
@@ -250,18 +283,17 @@ impl Archives {
 }
 
 impl PeerSummary {
-    /// The state in tables: that of the site if it is absent, and otherwise that of its worst peering.
+    /// The state for people: that of the site if it is absent, and otherwise that of its worst peering. A link is
+    /// `Connected` or `Unreachable`, as in the web client.
     pub fn state_name(&self) -> String {
         // The rooms stay joined during a brief reconnection, such as that after a rotation of the key.
         let is_reconnecting = self.site.state == SiteState::Offline && self.state == PeeringState::Joined;
-        if self.site.state.is_absent() && !is_reconnecting
-            || self.site.state == SiteState::Connected && self.state == PeeringState::Idle
-        {
-            format!("{:?}", self.site.state)
-        } else if self.is_untested() {
-            "Untested".to_owned()
-        } else {
-            format!("{:?}", self.state)
+        match (self.site.state, self.state) {
+            (SiteState::Offline, _) if !is_reconnecting => "Unreachable".to_owned(),
+            (site, _) if site.is_absent() && !is_reconnecting => format!("{site:?}"),
+            (_, PeeringState::Joined) | (SiteState::Connected, PeeringState::Idle) => "Connected".to_owned(),
+            _ if self.is_untested() => "Untested".to_owned(),
+            (_, state) => format!("{state:?}"),
         }
     }
 

@@ -11,8 +11,8 @@ mod service;
 mod urgent;
 
 pub use clients::{
-    ClientLimits, ClientsConfig, DeclaredAccount, FirstAdminLink, Guests, OidcConfig, ProxyConfig, RoomClients,
-    ScramCredentials, ScramKeys, Webhook,
+    ClientLimits, ClientsConfig, CreatedWebhook, DeclaredAccount, FirstAdminLink, Guests, OidcConfig, ProxyConfig,
+    RoomClients, ScramCredentials, ScramKeys, Webhook,
 };
 pub use federation::{FederationConfig, OutagePolicy, RemoteMembers, Uplink};
 pub use files::{FilesConfig, PeerFiles};

@@ -19,12 +19,16 @@ pub struct Notification {
     pub id: Option<Box<str>>,
     /// The author's nick, followed by the site's name if the author is on another site.
     pub author: String,
-    /// The start of the current text, without the quotation of a reply.
+    /// The author's account, by which pages are limited. No push contains it.
+    pub sender: Option<BareJid>,
+    /// The start of the current text, as the room shows it.
     pub text: String,
     /// Whether the message is for one person.
     pub is_private: bool,
-    /// Whether the message is urgent.
+    /// Whether the notification is a page. An urgent message for other people causes an ordinary one.
     pub is_urgent: bool,
+    /// Whether the page addresses its recipients by `@name`. It then repeats even if they have seen the message.
+    pub names_recipient: bool,
     /// Starts at 1, and rises with each repeat of an urgent notification.
     pub attempt: u8,
     /// The number of combined messages. The other fields describe the newest one.
@@ -39,9 +43,11 @@ impl Notification {
             room_name: String::new(),
             id: None,
             author: String::new(),
+            sender: None,
             text: String::new(),
             is_private: false,
             is_urgent: false,
+            names_recipient: false,
             attempt: 1,
             count: 0,
         }
@@ -58,6 +64,8 @@ impl Notification {
 pub enum Reason {
     /// The user has chosen all messages of the room. See [`crate::Group::FollowersOf`].
     Follower,
+    /// Like [`Self::Everyone`], but the room knows only that it adds itself to the user's room list.
+    Bookmarked,
     /// The message is urgent or has `@all`, and the user is one of the room's people.
     Everyone,
     /// The message mentions the user, replies to the user, or is private.

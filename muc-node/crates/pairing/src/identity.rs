@@ -1,5 +1,6 @@
 //! The saved form of a site's keys and pairings.
 
+use std::borrow::Cow;
 use std::num::NonZeroU32;
 
 use data_encoding::BASE64URL_NOPAD;
@@ -48,6 +49,11 @@ pub struct Identity {
 }
 
 impl Identity {
+    /// Decodes a file for [`Self::parse`]. PowerShell's `>` writes UTF-16 with a byte order mark.
+    pub fn file_text(bytes: &[u8]) -> Cow<'_, str> {
+        encoding_rs::UTF_8.decode(bytes).0
+    }
+
     /// Finds the identity of the site `domain` in a text, such as the manifest of a Secret.
     pub fn parse(text: &str, domain: &str) -> Result<Self, IdentityError> {
         let (_, rest) = text.split_once(PREFIX).ok_or(IdentityError::Missing)?;

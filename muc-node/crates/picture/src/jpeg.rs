@@ -24,8 +24,12 @@ pub(super) fn decode(data: &[u8]) -> Option<Decoded> {
     decoder.decode_headers().ok()?;
     let dimensions = to_u32(decoder.dimensions()?)?;
     let orientation = decoder.exif().and_then(|exif| Orientation::from_exif_chunk(exif));
-    let mut decoded =
-        Decoded { dimensions, orientation: orientation.unwrap_or(Orientation::NoTransforms), pixels: None };
+    let mut decoded = Decoded {
+        dimensions,
+        orientation: orientation.unwrap_or(Orientation::NoTransforms),
+        icc_profile: decoder.icc_profile(),
+        pixels: None,
+    };
     if !is_displayable(dimensions, true) {
         return Some(decoded);
     }

@@ -1,4 +1,4 @@
-//! Makes the preview and the reduced version of a raster image. Both are JPEG files that hold nothing but pixels.
+//! Makes the preview and the reduced version of a raster image. Both are JPEG files that hold nothing but sRGB pixels.
 //!
 //! The decoders are generic, so their code is compiled as part of their caller. This is a separate crate so that the
 //! profile `quick` can optimise it.
@@ -12,6 +12,7 @@ use image::codecs::png::PngDecoder;
 use image::imageops::FilterType;
 use image::metadata::Orientation;
 use image::{DynamicImage, GenericImageView, ImageDecoder, ImageError, ImageFormat, ImageReader, Limits, Pixel, Rgba};
+use moxcms::{ColorProfile, Layout, TransformOptions};
 use warren_model::files::Manifest;
 
 const FORMATS: [ImageFormat; 4] = [ImageFormat::Jpeg, ImageFormat::Png, ImageFormat::Gif, ImageFormat::WebP];
@@ -60,6 +61,7 @@ struct Decoded {
     /// The width and the height as stored.
     dimensions: (u32, u32),
     orientation: Orientation,
+    icc_profile: Option<Vec<u8>>,
     /// At any scale. `None` if decoding would exceed a limit.
     pixels: Option<DynamicImage>,
 }
@@ -89,7 +91,9 @@ pub fn format(signature: &[u8]) -> Option<ImageFormat> {
 pub fn render(data: &[u8], format: ImageFormat) -> Result<Option<Picture>, Enormous> {
     use Orientation::{Rotate90, Rotate90FlipH, Rotate270, Rotate270FlipH};
     let decoded = if format == ImageFormat::Jpeg { jpeg::decode(data) } else { decode(data, format).ok() };
-    let Some(Decoded { dimensions: (width, height), orientation, pixels }) = decoded else { return Ok(None) };
+    let Some(Decoded { dimensions: (width, height), orientation, icc_profile, pixels }) = decoded else {
+        return Ok(None);
+    };
     if area((width, height)) > MAX_MEGAPIXELS * 1_000_000 {
         return Err(Enormous(width, height));
     }
@@ -98,6 +102,9 @@ pub fn render(data: &[u8], format: ImageFormat) -> Result<Option<Picture>, Enorm
     let mut picture = Picture { media_type: format.to_mime_type(), dimensions, preview: None, reduced: None };
     if let Some(pixels) = pixels {
         let mut image = on_white(shrink(&pixels, REDUCED_EDGE));
+        if let Some(converted) = icc_profile.and_then(|profile| to_srgb(&image, &profile)) {
+            image = converted;
+        }
         image.apply_orientation(orientation);
         let max_bytes = MAX_REDUCED_BYTES.min(data.len() / 2);
         picture.preview = preview(&image).ok().flatten().filter(|preview| preview.len() <= max_bytes);
@@ -124,10 +131,11 @@ fn decode(data: &[u8], format: ImageFormat) -> Result<Decoded, ImageError> {
     // The WebP decoder ignores `Limits`. Only in the simple lossy format do the dimensions bound its allocations.
     let is_bounded = format != ImageFormat::WebP || data.get(12..16) == Some(b"VP8 ");
     if !is_bounded || !is_displayable(dimensions, false) || decoder.total_bytes() > MAX_DECODED_BYTES {
-        return Ok(Decoded { dimensions, orientation: Orientation::NoTransforms, pixels: None });
+        return Ok(Decoded { dimensions, orientation: Orientation::NoTransforms, icc_profile: None, pixels: None });
     }
     let orientation = decoder.orientation()?;
-    Ok(Decoded { dimensions, orientation, pixels: Some(DynamicImage::from_decoder(decoder)?) })
+    let icc_profile = decoder.icc_profile().unwrap_or_default();
+    Ok(Decoded { dimensions, orientation, icc_profile, pixels: Some(DynamicImage::from_decoder(decoder)?) })
 }
 
 /// The header of a GIF does not tell whether a second frame follows. An animated WebP is never decoded.
@@ -168,6 +176,17 @@ fn on_white(image: DynamicImage) -> DynamicImage {
         pixel.blend(&foreground);
     }
     pixels.into()
+}
+
+/// Phones take photos in Display P3, whose values look dull as sRGB. Returns `None` for a damaged or non-RGB profile.
+fn to_srgb(image: &DynamicImage, icc_profile: &[u8]) -> Option<DynamicImage> {
+    let profile = ColorProfile::new_from_slice(icc_profile).ok()?;
+    let options = TransformOptions::default();
+    let transform = profile.create_transform_8bit(Layout::Rgb, &ColorProfile::new_srgb(), Layout::Rgb, options).ok()?;
+    let source = image.to_rgb8();
+    let mut converted = source.clone();
+    transform.transform(&source, &mut converted).ok()?;
+    Some(converted.into())
 }
 
 fn encode(image: &DynamicImage, quality: u8) -> Result<Vec<u8>, ImageError> {

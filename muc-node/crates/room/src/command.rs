@@ -7,7 +7,7 @@ use std::fmt;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use warren_model::files::FileId;
-use warren_model::{Affiliation, Ban, Role};
+use warren_model::{Affiliation, Ban, Role, Webhook};
 
 use crate::erasure::Report;
 
@@ -53,12 +53,16 @@ pub enum RoomCommand {
     /// Starts to audit the archive against the peers at the site with this domain. The health of the peerings shows
     /// the result.
     Audit(String),
+    /// Creates a webhook with this name.
+    AddWebhook(String, Webhook),
+    /// Deletes the created webhook with this name.
+    RevokeWebhook(String),
 }
 
 /// A message from a webhook whose token the caller has checked.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Post {
-    /// The webhook's name in the room's FederatedRoom.
+    /// The webhook's name.
     pub webhook: String,
     /// The domain of the site's direct users, in which the webhook has its address.
     pub domain: String,

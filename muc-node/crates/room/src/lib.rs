@@ -14,10 +14,11 @@
 //! - `catchup`: resends room log rows that a domain or a federated room may have missed
 
 mod attachment;
+mod body;
 mod broadcast;
 mod catchup;
 pub mod command;
-mod confusables;
+pub mod confusables;
 pub mod erasure;
 mod feature;
 mod federation;

@@ -21,18 +21,18 @@ use warren_xmpp::{Content, ns};
 use self::resolve::Resolver;
 use self::text::Form;
 
+use crate::body::{self, GAP};
 use crate::feature::notify::percent_decode;
-use crate::feature::{retract, urgent};
+use crate::feature::urgent;
 use crate::payload::{Mention, Message, Payload};
 use crate::state::{RoomView, mention_key};
 
 pub(crate) use self::names::NameIndex;
+pub(crate) use self::text::without_links;
 pub(crate) use warren_federation::wire::MAX_MENTIONS;
 
 /// A user with a longer address cannot be mentioned. This bounds the growth of a message on output.
 const MAX_ADDRESS_BYTES: usize = 256;
-/// Only this many characters of a message are searched for names and included in a notification.
-const MAX_TEXT_CHARS: usize = 4096;
 
 /// Where a message comes from.
 #[derive(Clone, Copy)]
@@ -41,18 +41,6 @@ pub(crate) struct Source<'a> {
     pub peer: Option<&'a BareJid>,
     /// The decision of `peer`.
     pub decided: &'a [Mention],
-}
-
-/// The first [`MAX_TEXT_CHARS`] of the body of a message or a correction.
-pub(crate) fn text_of(content: &Content) -> Option<String> {
-    if content.has("reactions", ns::REACTIONS) || retract::target(content).is_some() {
-        return None;
-    }
-    let mut body = content.find("body", ns::CLIENT).map(|body| body.text()).filter(|body| !body.is_empty())?;
-    if body.len() > MAX_TEXT_CHARS {
-        body.truncate(text::byte_offset(&body, MAX_TEXT_CHARS));
-    }
-    Some(body)
 }
 
 /// The sender's id of the message that `content` corrects (XEP-0308).
@@ -84,13 +72,13 @@ pub(crate) fn decide(view: RoomView<'_>, source: Source<'_>, content: &Content, 
 /// The first `@all` outside links, quotations, code and the longer names among `others`. Only the author's room looks
 /// for it, because only that room can check the author's right.
 pub(crate) fn find_all(view: RoomView<'_>, author: &Jid, content: &Content, others: &[Mention]) -> Option<Mention> {
-    let body = text_of(content).filter(|body| body.contains('@'))?;
+    let body = body::prose(content).filter(|body| body.contains('@'))?;
     let longer: Vec<_> = others.iter().filter(|other| other.range.len() > "@all".len()).cloned().collect();
     let found = text::scan(&body, &longer, |rest, form| match form {
         Form::Marked => Some((text::match_name(rest, "all")?, Mention { all: true, ..Mention::default() })),
         Form::Plain => None,
     });
-    let mut all = found.into_iter().find(|all| !text::is_quoted(&body, all.range.start))?;
+    let mut all = found.into_iter().next()?;
     if let Some(id) = corrected_id(content) {
         mark_repeated(view, &author.to_bare(), &id, std::slice::from_mut(&mut all));
     }
@@ -130,7 +118,7 @@ pub(crate) fn for_reader<'a>(
         && !row.nick.is_empty()
         && !mentions.iter().any(|mention| mention.names(reader))
         && let Some(content) = Content::from_canonical(&message.content)
-        && let Some(body) = text_of(&content)
+        && let Some(body) = body::prose(&content)
     {
         let repeated = corrected_id(&content).is_some();
         let own = |range: Range<usize>| Mention { user: Some(reader.clone()), range, repeated, ..Mention::default() };
@@ -142,6 +130,7 @@ pub(crate) fn for_reader<'a>(
         let referenced = references(&content)
             .filter(|(jid, _)| is_reader(jid))
             .map(|(_, range)| own(text::with_marker(&body, range)))
+            .filter(|mention| is_in_prose(&body, mention))
             .find(|new| !mentions.iter().any(|known| known.range == new.range || known.supersedes(new)));
         if let Some(first) = named.into_iter().next().or(referenced) {
             mentions.to_mut().push(first);
@@ -151,7 +140,7 @@ pub(crate) fn for_reader<'a>(
 }
 
 fn find(view: RoomView<'_>, source: Source<'_>, content: &Content) -> Vec<Mention> {
-    let Some(body) = text_of(content) else { return Vec::new() };
+    let Some(body) = body::prose(content) else { return Vec::new() };
     let mut resolver = Resolver::new(view, source);
     let referenced = references(content).filter_map(|(jid, range)| {
         Some(Mention { range: text::with_marker(&body, range), ..resolver.reference(&jid)? })
@@ -162,7 +151,7 @@ fn find(view: RoomView<'_>, source: Source<'_>, content: &Content) -> Vec<Mentio
     let rejected = source.decided.iter().filter(is_rejected).cloned();
     let mut mentions: Vec<Mention> = Vec::new();
     for mention in settled.chain(referenced).chain(rejected) {
-        if !mentions.iter().any(|known| known.supersedes(&mention)) {
+        if is_in_prose(&body, &mention) && !mentions.iter().any(|known| known.supersedes(&mention)) {
             mentions.push(mention);
         }
     }
@@ -177,6 +166,33 @@ fn find(view: RoomView<'_>, source: Source<'_>, content: &Content) -> Vec<Mentio
     }
     mentions.truncate(MAX_MENTIONS);
     mentions
+}
+
+/// A reply's fallback may start with a reference to the original's author.
+fn is_in_prose(body: &str, mention: &Mention) -> bool {
+    mention.range.start == 0 || body.chars().nth(mention.range.start) != Some(GAP)
+}
+
+/// The users whom the author has addressed as `@name`. A bare name or a reply does not address its user, because "Ann
+/// is overboard" is for everybody.
+pub(crate) fn addressed(message: &Message) -> Vec<&BareJid> {
+    let Some(body) = Content::from_canonical(&message.content).as_ref().and_then(body::prose) else {
+        return Vec::new();
+    };
+    let marked = message.mentions.iter().flatten().filter(|mention| text::marked_name(&body, mention).is_some());
+    marked.filter_map(|mention| mention.user.as_ref()).collect()
+}
+
+/// Each `@name` as it was written, with its mention. A name that the room does not know has one without a user.
+pub(crate) fn marked_names(content: &Content, mentions: &[Mention]) -> Vec<(String, Mention)> {
+    let Some(body) = body::prose(content) else { return Vec::new() };
+    let unknown = text::scan(&body, mentions, |rest, form| {
+        let name = text::tokens(rest).next().filter(|name| name.starts_with(char::is_alphabetic))?;
+        (form == Form::Marked && text::match_name(rest, "all").is_none()).then(|| (name.len(), Mention::default()))
+    });
+    let mut all: Vec<_> = mentions.iter().filter(|mention| !mention.all).cloned().chain(unknown).collect();
+    all.sort_by_key(|mention| mention.range.start);
+    all.into_iter().filter_map(|mention| Some((text::marked_name(&body, &mention)?.to_owned(), mention))).collect()
 }
 
 /// The addresses (RFC 5122) and ranges of a message's references (XEP-0372).

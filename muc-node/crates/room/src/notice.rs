@@ -65,6 +65,8 @@ pub(crate) enum NoticeKind {
     NotUrgent,
     /// `@all` in the recipient's message is plain text.
     NotAll,
+    /// The recipient's message names people who are not in the room.
+    Outsiders,
     /// A file in the recipient's message does not travel with this room.
     FileNotKept,
 }
@@ -90,6 +92,7 @@ impl NoticeKind {
             Self::Announcement => "announcement",
             Self::NotUrgent => "not-urgent",
             Self::NotAll => "not-all",
+            Self::Outsiders => "outsiders",
             Self::FileNotKept => "file-not-kept",
         }
     }

@@ -100,6 +100,9 @@ impl Room {
         let order = ArchiveOrder::from_records(&rows.records, rows.room.low);
         let mut info = RoomInfo::new(rows.room, keys, config, site, epoch);
         info.set_shares(Shares::from_records(&rows.records));
+        if let Some(record) = rows.records.iter().find(|record| *record.key == *warren_model::RecordRow::WEBHOOKS) {
+            *info.created_webhooks_mut() = crate::store_tools::stored_webhooks(&record.body);
+        }
         let last_at = rows.history.last().map(|row| row.at).unwrap_or_default();
         let mut federation = FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now);
         federation.record_rows(&rows.history, head);

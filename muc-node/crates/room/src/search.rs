@@ -11,9 +11,9 @@ use warren_xmpp::{Content, ns};
 use self::words::Words;
 pub use self::words::fold_name;
 pub(crate) use self::words::{continues_word, is_word_by_itself};
-use crate::attachment;
 use crate::feature::{acknowledgement, retract};
 use crate::payload::Payload;
+use crate::{attachment, body};
 
 const MAX_QUERY_WORDS: usize = 64;
 /// The index has the beginnings of each word at these lengths. A shorter word of a search matches only whole words.
@@ -149,6 +149,7 @@ impl<'a> Document<'a> {
     fn text(&self) -> String {
         let bodies = self.content.iter().filter(|child| child.is("body", ns::CLIENT)).map(|body| body.text());
         let text = bodies.reduce(|all, body| all + " " + &body).unwrap_or_default();
+        let text = body::without_fallback(text, &self.content);
         attachment::with_names(text, &self.content, &self.files)
     }
 

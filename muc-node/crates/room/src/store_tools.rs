@@ -84,3 +84,8 @@ pub fn config_to_store(config: &RoomConfig) -> Vec<u8> {
     let _ = ciborium::into_writer(config, &mut row);
     row
 }
+
+/// Decodes the record [`warren_model::RecordRow::WEBHOOKS`].
+pub fn stored_webhooks(body: &[u8]) -> std::collections::BTreeMap<Box<str>, warren_model::CreatedWebhook> {
+    ciborium::from_reader(body).unwrap_or_default()
+}

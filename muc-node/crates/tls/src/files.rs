@@ -73,12 +73,15 @@ pub fn roots(pem: &[u8]) -> io::Result<RootCertStore> {
 /// previous value stays in use.
 pub struct Reloading<T> {
     files: Files,
-    build: fn(Identity) -> io::Result<T>,
+    build: Box<dyn Fn(Identity) -> io::Result<T> + Send + Sync>,
+    /// The value is also rebuilt when the result changes.
+    period: fn() -> i64,
     state: Mutex<State<T>>,
 }
 
 struct State<T> {
     contents: Contents,
+    period: i64,
     value: Arc<T>,
     last_checked: Instant,
 }
@@ -89,16 +92,29 @@ impl<T> std::fmt::Debug for Reloading<T> {
     }
 }
 
-impl<T> Reloading<T> {
+impl<T: 'static> Reloading<T> {
     /// Reads the files and builds the initial value.
     ///
     /// # Errors
     /// Fails if a file is unreadable or invalid.
     pub fn new(files: Files, build: fn(Identity) -> io::Result<T>) -> io::Result<Self> {
+        Self::periodic(files, || 0, build)
+    }
+
+    /// Like [`Self::new`], for a value that also depends on the time. `period` returns the number of the current period.
+    ///
+    /// # Errors
+    /// Fails if a file is unreadable or invalid.
+    pub fn periodic(
+        files: Files,
+        period: fn() -> i64,
+        build: impl Fn(Identity) -> io::Result<T> + Send + Sync + 'static,
+    ) -> io::Result<Self> {
         let contents = files.read()?;
+        let current = period();
         let value = Arc::new(build(parse(&contents)?)?);
-        let state = Mutex::new(State { contents, value, last_checked: Instant::now() });
-        Ok(Self { files, build, state })
+        let state = Mutex::new(State { contents, period: current, value, last_checked: Instant::now() });
+        Ok(Self { files, build: Box::new(build), period, state })
     }
 
     /// Builds a value from in-memory contents. It is never reloaded.
@@ -106,7 +122,8 @@ impl<T> Reloading<T> {
         let value = Arc::new(build(parse(&contents)?)?);
         let files = Files { cert: PathBuf::new(), key: PathBuf::new(), ca: PathBuf::new() };
         let last_checked = Instant::now() + Duration::from_hours(24 * 365 * 10);
-        Ok(Self { files, build, state: Mutex::new(State { contents, value, last_checked }) })
+        let state = Mutex::new(State { contents, period: 0, value, last_checked });
+        Ok(Self { files, build: Box::new(build), period: || 0, state })
     }
 
     /// Returns the latest valid value. Checks the files for changes at most once per [`POLL_INTERVAL`].
@@ -114,8 +131,9 @@ impl<T> Reloading<T> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         if state.last_checked.elapsed() >= POLL_INTERVAL {
             state.last_checked = Instant::now();
+            let period = (self.period)();
             let fresh = self.files.read().and_then(|contents| {
-                if contents == state.contents {
+                if contents == state.contents && period == state.period {
                     return Ok(None);
                 }
                 let value = (self.build)(parse(&contents)?)?;
@@ -124,7 +142,10 @@ impl<T> Reloading<T> {
             match fresh {
                 Ok(None) => {}
                 Ok(Some((contents, value))) => {
-                    tracing::info!(cert = %self.files.cert.display(), "reloaded the certificates");
+                    if contents != state.contents {
+                        tracing::info!(cert = %self.files.cert.display(), "reloaded the certificates");
+                    }
+                    state.period = period;
                     (state.contents, state.value) = (contents, Arc::new(value));
                 }
                 // This usually means that a certificate rotation has replaced only some of the files so far. The next

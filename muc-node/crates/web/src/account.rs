@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 
 use askama::Template;
+use askama::filters::Safe;
 use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
@@ -196,8 +197,9 @@ pub(super) fn timestamp(time: UnixMs) -> Timestamp {
     i64::try_from(time.0).ok().and_then(|millis| Timestamp::from_millisecond(millis).ok()).unwrap_or_default()
 }
 
-pub(super) fn minute(time: Timestamp) -> String {
-    time.strftime("%-d %b %Y, %H:%M UTC").to_string()
+/// A `<time>` element, which `times.js` converts to local time.
+pub(super) fn minute(time: Timestamp) -> Safe<String> {
+    Safe(format!(r#"<time datetime="{time:.0}">{}</time>"#, time.strftime("%-d %b %Y, %H:%M UTC")))
 }
 
 fn date(time: UnixMs) -> String {

@@ -4,19 +4,27 @@ mod access;
 mod guests;
 mod invitations;
 mod people;
+mod rooms;
 mod sites;
+mod webhooks;
 
 use askama::Template;
 use axum::Router;
 use axum::response::Response;
 use axum::routing::get;
+use warren_accounts::WARNING_LABEL;
 use warren_admin::Reply;
 
 use self::access::Admin;
 use crate::response::{Frame, Refusal, redirect, render};
 
-const TABS: [(&str, &str); 4] =
-    [(people::PATH, "People"), (invitations::PATH, "Invitations"), (guests::PATH, "Guests"), (sites::PATH, "Sites")];
+const TABS: [(&str, &str); 5] = [
+    (people::PATH, "People"),
+    (invitations::PATH, "Invitations"),
+    (guests::PATH, "Guests"),
+    (webhooks::PATH, "Webhooks"),
+    (sites::PATH, "Sites"),
+];
 const PAGE_ROWS: usize = 50;
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
@@ -27,6 +35,7 @@ pub(super) fn routes() -> Router {
         .route("/admin/person", get(people::page).post(people::submit))
         .route(invitations::PATH, get(invitations::page).post(invitations::submit))
         .route(guests::PATH, get(guests::page).post(guests::submit))
+        .route(webhooks::PATH, get(webhooks::page).post(webhooks::submit))
         .route(sites::PATH, get(sites::page))
         .route("/admin/confirm", get(async || redirect(people::PATH)).post(access::confirm))
 }
@@ -37,6 +46,9 @@ struct Feedback {
     confirmation: Option<String>,
     /// The URL of a new link.
     link: Option<String>,
+    /// The link is not for a phone, and gets no QR code.
+    is_for_program: bool,
+    warning: Option<String>,
     refusal: Option<Refusal>,
 }
 
@@ -45,7 +57,12 @@ impl Feedback {
         match result {
             Ok(replies) => {
                 let url = |reply| if let Reply::Secret(url) = reply { Some(url.0) } else { None };
-                Self { confirmation: Some(confirmation.into()), link: replies.into_iter().find_map(url), refusal: None }
+                let warning = replies.iter().find_map(|reply| match reply {
+                    Reply::Outcome(outcome) => Some(outcome.message.split_once(WARNING_LABEL)?.1.to_owned()),
+                    _ => None,
+                });
+                let link = replies.into_iter().find_map(url);
+                Self { confirmation: Some(confirmation.into()), link, warning, ..Self::default() }
             }
             Err(refusal) => refusal.into(),
         }

@@ -31,7 +31,7 @@ const DEFAULT_DIRECTORIES: [&str; 3] = ["../share/warren/web-client", "share/war
 
 /// Browsers keep the files, but ask whether they have changed.
 const REVALIDATE: &str = "no-cache";
-/// For the icon, which a browser would revalidate five times during one visit.
+/// For the icons, which a browser would revalidate five times during one visit.
 const ONE_DAY: &str = "public, max-age=86400";
 /// For the files in `assets/`, whose names contain a hash of their content.
 const IMMUTABLE: &str = "public, max-age=31536000, immutable";
@@ -45,19 +45,22 @@ pub(super) async fn builtin(
     extract::Path(name): extract::Path<String>,
     request: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let (content_type, body) = match name.as_str() {
-        "account.js" => ("text/javascript; charset=utf-8", include_str!("static/account.js")),
-        "admin.css" => ("text/css; charset=utf-8", include_str!("static/admin.css")),
-        "admin.js" => ("text/javascript; charset=utf-8", include_str!("static/admin.js")),
-        "chat.css" => ("text/css; charset=utf-8", include_str!("static/chat.css")),
-        "chat.js" => ("text/javascript; charset=utf-8", include_str!("static/chat.js")),
-        "icon.svg" => ("image/svg+xml", include_str!("static/icon.svg")),
-        "login.js" => ("text/javascript; charset=utf-8", include_str!("static/login.js")),
-        "pages.css" => ("text/css; charset=utf-8", include_str!("static/pages.css")),
+    let (content_type, body): (_, &[u8]) = match name.as_str() {
+        "account.js" => ("text/javascript; charset=utf-8", include_bytes!("static/account.js")),
+        "admin.css" => ("text/css; charset=utf-8", include_bytes!("static/admin.css")),
+        "admin.js" => ("text/javascript; charset=utf-8", include_bytes!("static/admin.js")),
+        "chat.css" => ("text/css; charset=utf-8", include_bytes!("static/chat.css")),
+        "chat.js" => ("text/javascript; charset=utf-8", include_bytes!("static/chat.js")),
+        "icon.svg" => ("image/svg+xml", include_bytes!("static/icon.svg")),
+        "icon-192.png" => ("image/png", include_bytes!("static/icon-192.png")),
+        "icon-512.png" => ("image/png", include_bytes!("static/icon-512.png")),
+        "login.js" => ("text/javascript; charset=utf-8", include_bytes!("static/login.js")),
+        "pages.css" => ("text/css; charset=utf-8", include_bytes!("static/pages.css")),
+        "times.js" => ("text/javascript; charset=utf-8", include_bytes!("static/times.js")),
         _ => return Err(Refusal::not_found()),
     };
     let etag = format!("W/\"{}\"", BASE64URL_NOPAD.encode(&Sha256::digest(body)[..12]));
-    let lifetime = if name == "icon.svg" { ONE_DAY } else { REVALIDATE };
+    let lifetime = if name.starts_with("icon") { ONE_DAY } else { REVALIDATE };
     let caching = [(ETAG, etag.as_str()), (CACHE_CONTROL, lifetime), (VARY, "accept-encoding")];
     let cached = request.get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     if cached.is_some_and(|tags| headers::lists(tags, &etag)) {
@@ -66,7 +69,7 @@ pub(super) async fn builtin(
     let encodings = request.get(ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut compressed = Vec::new();
     if encodings.split(',').any(|encoding| encoding.trim() == "gzip")
-        && GzEncoder::new(body.as_bytes(), Compression::default()).read_to_end(&mut compressed).is_ok()
+        && GzEncoder::new(body, Compression::default()).read_to_end(&mut compressed).is_ok()
     {
         return Ok((caching, [(CONTENT_TYPE, content_type), (CONTENT_ENCODING, "gzip")], compressed).into_response());
     }

@@ -7,7 +7,7 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use serde_json::{Value, json};
-use warren_accounts::AccountKind;
+use warren_accounts::{AccountKind, derive_nick};
 
 use crate::assets::{ClientKind, HOW_TO_INSTALL};
 use crate::response::{Refusal, redirect, render};
@@ -60,12 +60,14 @@ pub(super) async fn credentials(
     let Some(Session { account, token }) = session else {
         return Err(Refusal::new(StatusCode::UNAUTHORIZED, "your session has ended: log in again"));
     };
+    let name = account.display_name.as_ref().unwrap_or(&account.name);
     let rooms = site.services().accounts.bookmarks(&account.name).await?;
     let push = subscriptions::describe(&site, &account, &token).await?;
     Ok(Json(json!({
         "jid": account.jid,
         "password": token,
-        "nick": account.display_name.as_ref().unwrap_or(&account.name),
+        "name": name,
+        "nick": derive_nick(name).unwrap_or_else(|| name.clone()),
         "roomDomain": site.settings().service.domain,
         "rooms": rooms,
         // A new account with the name of a deleted one must not inherit its cache.

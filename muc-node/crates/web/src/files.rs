@@ -94,6 +94,9 @@ struct Parameters {
     /// Selects the progress as a page.
     progress: Option<String>,
     token: Option<String>,
+    /// The media type that the slot was requested for.
+    #[serde(rename = "type")]
+    slot_type: Option<String>,
 }
 
 async fn get(

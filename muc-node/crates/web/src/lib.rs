@@ -18,10 +18,12 @@ mod ntfy_page;
 mod oidc;
 mod origin;
 mod push;
+mod qr;
 mod request;
 mod response;
 mod router;
 mod session;
+mod setup;
 mod site;
 mod subscriptions;
 pub mod webhook;
@@ -53,6 +55,7 @@ use self::listener::Scheme;
 pub use self::metrics::WebMetrics;
 pub use self::oidc::{LoginProblems, TokenKey};
 pub use self::push::PushSender;
+pub use self::setup::SiteCa;
 use self::site::Website;
 
 const WORKER_THREADS: usize = 2;
@@ -92,6 +95,8 @@ pub trait Host: Send + Sync {
     fn tls_config(&self) -> Option<Arc<ServerConfig>>;
     /// The time until that certificate expires.
     fn certificate_lifetime(&self) -> Duration;
+    /// The site's own CA, if it has issued that certificate.
+    fn site_ca(&self) -> Option<Arc<SiteCa>>;
     /// Takes over a connection whose upgrade to a WebSocket is complete. `secure` states whether the client's
     /// connection is encrypted, up to this node or to a proxy.
     fn serve_websocket(&self, io: BoxedIo, from: IpAddr, secure: bool);

@@ -37,7 +37,7 @@ enum Occasion {
 impl<'a> StartPage<'a> {
     fn new(site: &'a Website, occasion: Occasion) -> Self {
         Self {
-            frame: Frame::new("Group chat", site),
+            frame: Frame::titled_by_site(site),
             offers_company_login: site.provider().is_some(),
             offers_guests: site.clients().guests == Guests::Open,
             demo_accounts: site.services().demo_accounts,

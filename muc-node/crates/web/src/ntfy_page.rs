@@ -1,14 +1,11 @@
 //! The ntfy section of the account page, and the page that its QR code opens on a phone.
 
-use std::fmt::Write;
-
 use askama::Template;
 use axum::Extension;
 use axum::extract::Path;
 use axum::http::StatusCode;
 use axum::response::Response;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use qrcodegen::{QrCode, QrCodeEcc};
 use serde::Deserialize;
 use warren_accounts::{Account, AccountKind};
 use warren_model::push::Target;
@@ -20,7 +17,6 @@ use crate::site::{CurrentSite, Website};
 
 /// ntfy's limit.
 const MAX_TOPIC_BYTES: usize = 64;
-const QUIET_ZONE_MODULES: i32 = 4;
 
 pub(super) fn is_offered(site: &Website, account: &Account) -> bool {
     site.clients().notifications.ntfy.is_some() && account.kind != AccountKind::Guest
@@ -31,12 +27,6 @@ pub(super) struct Topic<'a> {
     site: &'a Website,
     pub server: &'a str,
     pub name: String,
-}
-
-/// A QR code as an SVG path in a square.
-pub(super) struct QrImage {
-    pub side: i32,
-    pub path: String,
 }
 
 impl<'a> Topic<'a> {
@@ -53,17 +43,9 @@ impl<'a> Topic<'a> {
         format!("ntfy://{host}/{}?display={display}{secure}", self.name)
     }
 
-    /// Leads to [`page`], because iOS and some camera apps do not open an `ntfy:` link.
-    pub fn qr_image(&self) -> Option<QrImage> {
-        let url = self.site.public_url().ok()?.join(&format!("/ntfy/{}", self.name));
-        let code = QrCode::encode_text(&url, QrCodeEcc::Low).ok()?;
-        let mut path = String::new();
-        for y in 0..code.size() {
-            for x in (0..code.size()).filter(|x| code.get_module(*x, y)) {
-                write!(path, "M{} {}h1v1h-1z", x + QUIET_ZONE_MODULES, y + QUIET_ZONE_MODULES).ok()?;
-            }
-        }
-        Some(QrImage { side: code.size() + 2 * QUIET_ZONE_MODULES, path })
+    /// The QR code leads to [`page`], because iOS and some camera apps do not open an `ntfy:` link.
+    pub fn page_url(&self) -> Option<String> {
+        Some(self.site.public_url().ok()?.join(&format!("/ntfy/{}", self.name)))
     }
 }
 

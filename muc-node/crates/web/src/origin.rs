@@ -36,6 +36,14 @@ impl PublicUrl {
         (origin == self.0.origin() || is_loopback(&self.0) && is_loopback(&addressed)).then_some(origin)
     }
 
+    /// This service's port, if a request's `Host` has the right name and another port.
+    pub fn port_missing_from(&self, headers: &HeaderMap) -> Option<u16> {
+        let addressed = addressed_url(self.0.scheme(), headers)?;
+        self.0
+            .port_or_known_default()
+            .filter(|_| addressed.host() == self.0.host() && addressed.port() != self.0.port())
+    }
+
     /// The value of one of this service's cookies.
     pub fn cookie(&self, headers: &HeaderMap, name: &str) -> Option<String> {
         let name = self.cookie_name(name);
@@ -108,6 +116,13 @@ mod tests {
         for host in ["localhost", "chat.example.org:8443", "chat.example.org.test", "x@chat.example.org", ""] {
             assert!(!accepts("https://chat.example.org", host), "{host}");
         }
+    }
+
+    #[test]
+    fn dropped_port_is_told_from_another_host() {
+        let url = PublicUrl::parse("https://chat.example.org:8443").unwrap();
+        let missing = |host: &str| url.port_missing_from(&HeaderMap::from_iter([(HOST, host.parse().unwrap())]));
+        assert_eq!(["chat.example.org", "10.0.0.1:5280"].map(missing), [Some(8443), None]);
     }
 
     #[test]

@@ -13,7 +13,7 @@ use crate::site::Website;
 
 /// The content security policy of every response but the web client's. The account page has its avatar in a `data:` URL.
 const DEFAULT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self' data:; \
-     form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+     manifest-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 const MAX_HSTS_AGE: Duration = Duration::from_hours(365 * 24);
 /// HSTS ends this long before the certificate, in case the clocks differ.
 const HSTS_MARGIN: Duration = Duration::from_hours(24);
@@ -104,6 +104,10 @@ pub(super) struct Frame<'a> {
 impl<'a> Frame<'a> {
     pub fn new(title: &'a str, site: &'a Website) -> Self {
         Self { title, subtitle: site.name(), error: None }
+    }
+
+    pub fn titled_by_site(site: &'a Website) -> Self {
+        Self { title: site.name(), subtitle: "Log in to chat", error: None }
     }
 
     pub fn with_alert(self, refusal: &'a Refusal) -> Self {

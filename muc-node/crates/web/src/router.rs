@@ -14,7 +14,7 @@ use crate::origin::{self, PublicUrl};
 use crate::response::{self, Refusal};
 use crate::site::CurrentSite;
 use crate::{
-    account, account_link, admin, assets, chat, files, headers, login, ntfy_page, oidc, session, subscriptions,
+    account, account_link, admin, assets, chat, files, headers, login, ntfy_page, oidc, session, setup, subscriptions,
     webhook, websocket,
 };
 
@@ -33,6 +33,8 @@ pub(super) fn new() -> Router {
         .route("/chat", get(chat::page))
         .route("/session", get(chat::credentials))
         .route("/account", get(account::page).post(account::submit))
+        .route("/setup", get(setup::page))
+        .route("/setup/ca.crt", get(setup::ca_certificate))
         .route("/ntfy/{topic}", get(ntfy_page::page))
         .route("/push/subscribe", post(subscriptions::subscribe))
         .route("/push/test", post(subscriptions::test))
@@ -125,7 +127,10 @@ async fn finish_response(
     next: Next,
 ) -> Response {
     let mut response = next.run(request).await;
-    let has_own_certificate = scheme == Scheme::Https && site.public_url().is_ok_and(PublicUrl::is_https);
+    // After a replacement of the site's CA, HSTS would keep browsers from the page that offers the new one.
+    let has_own_certificate = scheme == Scheme::Https
+        && site.public_url().is_ok_and(PublicUrl::is_https)
+        && site.services().host.site_ca().is_none();
     response::add_security_headers(
         &mut response,
         has_own_certificate.then(|| site.services().host.certificate_lifetime()),

@@ -67,7 +67,13 @@ impl Website {
     pub fn addressed_origin(&self, headers: &HeaderMap) -> Result<Origin, Refusal> {
         let url = self.public_url()?;
         url.addressed_origin(headers).ok_or_else(|| {
-            let message = format!("this service is at {}: a proxy must pass the Host header on", url.join("/"));
+            let remedy = match url.port_missing_from(headers) {
+                Some(port) => {
+                    format!("the Host header lacks the port {port}, so a proxy must pass it on with the port")
+                }
+                None => "a proxy must pass the Host header on".to_owned(),
+            };
+            let message = format!("this service is at {}: {remedy}", url.join("/"));
             Refusal::new(StatusCode::MISDIRECTED_REQUEST, message)
         })
     }

@@ -15,6 +15,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Router, routing};
 use data_encoding::BASE64URL_NOPAD;
 use jid::BareJid;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -70,6 +71,13 @@ impl Limits {
     }
 }
 
+/// The URL that includes a webhook's token. `base` is the site's public URL.
+pub fn url(base: &str, room: &BareJid, name: &str, token: &str) -> String {
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
+    let room = utf8_percent_encode(room.node().map_or("", |name| name.as_str()), RESERVED);
+    format!("{base}/hooks/{room}/{name}/{token}")
+}
+
 /// The routes below `/hooks`.
 pub(super) fn routes() -> Router {
     Router::new()
@@ -91,11 +99,11 @@ struct Address {
 
 async fn handle(Extension(site): CurrentSite, Path(address): Path<Address>, request: Request) -> Response {
     let (request, body) = request.into_parts();
-    let webhook = match authenticate(&site, address, &request.headers) {
-        Ok(webhook) => webhook,
+    let (webhook, urgent_posts) = match authenticate(&site, address, &request.headers).await {
+        Ok(found) => found,
         Err(refusal) => return refuse(&refusal),
     };
-    let result = timeout(POST_TIMEOUT, post(&site, &webhook, &request.headers, body)).await;
+    let result = timeout(POST_TIMEOUT, post(&site, &webhook, urgent_posts.as_ref(), &request.headers, body)).await;
     let mut refusal = match result.unwrap_or_else(|_| Err(unconfirmed())) {
         // Slack's clients take any other status or body for a failure.
         Ok(_) if wants_slack_response(&request.uri) => return "ok".into_response(),
@@ -133,6 +141,7 @@ fn json_line(value: &Value) -> Response {
 async fn post(
     site: &Website,
     webhook: &(BareJid, String),
+    urgent_posts: Option<&UrgentPosts>,
     request: &HeaderMap,
     body: Body,
 ) -> Result<Response, Refusal> {
@@ -143,9 +152,7 @@ async fn post(
         Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message)
     })?;
     let (room, name) = webhook;
-    let urgent_posts =
-        site.settings().rooms.get(room).and_then(|room| room.clients.webhooks.get(name.as_str())?.urgent.clone());
-    let (text, urgent) = read_message(site, request, body, urgent_posts.as_ref()).await?;
+    let (text, urgent) = read_message(site, request, body, urgent_posts).await?;
 
     let id = BASE64URL_NOPAD.encode(&entropy::bytes::<15>()?);
     let post = Post { webhook: name.clone(), domain: site.clients().domain.to_string(), id: id.clone(), text, urgent };
@@ -202,23 +209,26 @@ fn unconfirmed() -> Refusal {
     Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "the message may not have been stored: post it again")
 }
 
-/// Returns the room and the name of the webhook that a request addresses, if the request has its token.
-fn authenticate(site: &Website, address: Address, request: &HeaderMap) -> Result<(BareJid, String), Refusal> {
+/// Returns the room and the name of the webhook that a request addresses, and its urgent posts, if the request has its token.
+async fn authenticate(
+    site: &Website,
+    address: Address,
+    request: &HeaderMap,
+) -> Result<((BareJid, String), Option<UrgentPosts>), Refusal> {
     let bearer = request.get(AUTHORIZATION).and_then(|value| headers::bearer_token(value.to_str().ok()?));
     let token = address.token.as_deref().or(bearer).ok_or_else(unauthorized)?;
     let settings = site.settings();
     let room = format!("{}@{}", address.room, settings.service.domain);
     let room = BareJid::new(&room).map_err(|_| unauthorized())?;
-    let webhook = settings.rooms.get(&room).and_then(|room| room.clients.webhooks.get(address.name.as_str()));
-    let expected = webhook.ok_or_else(unauthorized)?.token_sha256;
-    verify_slices_are_equal(&Sha256::digest(token), &expected).map_err(|_| unauthorized())?;
-    Ok((room, address.name))
+    let webhook = site.services().accounts.webhook(&room, &address.name).await?.ok_or_else(unauthorized)?;
+    verify_slices_are_equal(&Sha256::digest(token), &webhook.token_sha256).map_err(|_| unauthorized())?;
+    Ok(((room, address.name), webhook.urgent))
 }
 
 /// The same response for all three mistakes, so that it does not reveal which rooms and webhooks exist.
 fn unauthorized() -> Refusal {
-    let message = "the room, the webhook's name or its token is wrong: check spec.webhooks of the FederatedRoom, and \
-                   send the header Authorization: Bearer TOKEN";
+    let message = "the room, the webhook's name or its token is wrong, or the webhook was revoked: use the URL that \
+                   you got at its creation, or send the header Authorization: Bearer TOKEN";
     Refusal::new(StatusCode::UNAUTHORIZED, message)
 }
 

@@ -82,6 +82,10 @@ pub const WARREN_FILES: &str = "urn:warren:files:0";
 pub const OOB: &str = "jabber:x:oob";
 /// Fallback Indication (XEP-0428).
 pub const FALLBACK: &str = "urn:xmpp:fallback:0";
+/// XEP-0382: Spoiler messages.
+pub const SPOILER: &str = "urn:xmpp:spoiler:0";
+/// XEP-0393: Message Styling.
+pub const STYLING: &str = "urn:xmpp:styling:0";
 /// The disco#info field that lists the rooms on other sites that a room is shared with.
 pub const SHARED_WITH: &str = "{urn:warren:fmuc:0}shared-with";
 /// Fast reconnect (XEP-0311).

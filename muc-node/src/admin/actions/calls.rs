@@ -82,6 +82,14 @@ pub(super) fn post(post: Post) -> RoomCall<PostOutcome> {
     Call { command: RoomCommand::Post(post), decode }
 }
 
+pub(super) fn add_webhook(name: &str, webhook: warren_model::Webhook) -> RoomCall<Impact> {
+    change(RoomCommand::AddWebhook(name.to_owned(), webhook))
+}
+
+pub(super) fn revoke_webhook(name: &str) -> RoomCall<Impact> {
+    change(RoomCommand::RevokeWebhook(name.to_owned()))
+}
+
 pub(super) fn fetch_file(id: FileId) -> RoomCall<Impact> {
     change(RoomCommand::FetchFile(id))
 }

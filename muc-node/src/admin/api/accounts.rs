@@ -1,6 +1,7 @@
 //! The handler of the administration requests that concern accounts. Any node can execute them, because the other
 //! nodes learn of the changes from the store.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
@@ -9,14 +10,16 @@ use warren_admin::{
     Account, AccountLink, AccountRequest, AppPassword, Error, ErrorKind, GuestLink, Outcome, Reply, Secret,
 };
 use warren_model::{ScramCredentials, UnixMs};
+use warren_room::search::fold_name;
 
 use super::{Context, Sink};
 use crate::accounts::{self, AccountKind, AccountLinkRow, Accounts, LinkPurpose, LinkTerms, Token};
+use crate::admin::actions::webhooks;
 
 const PAGE_SIZE: usize = 500;
 
 pub(super) async fn handle(
-    context: &Context,
+    context: &Arc<Context>,
     caller: &Caller,
     request: AccountRequest,
     out: &Sink,
@@ -34,7 +37,8 @@ pub(super) async fn handle(
                 groups.insert(accounts.admin_group()?);
             }
             let link = accounts.invite(user.as_deref(), groups, terms(caller, lifetime_seconds)).await?;
-            (true, send_link(link, out).await)
+            let warning = accounts.inherited_rights(link.0.account.as_deref()).await;
+            (true, send_link(link, out).await + &warning)
         }
         AccountRequest::Reset { user, lifetime_seconds } => {
             (true, send_link(accounts.create_reset_link(&user, terms(caller, lifetime_seconds)).await?, out).await)
@@ -46,7 +50,10 @@ pub(super) async fn handle(
         }
         AccountRequest::Add { user, password_hash, groups } => {
             let account = accounts.add(&user, parse_hash(&password_hash)?, groups).await?;
-            (true, format!("Created the account {}.", account.jid))
+            (
+                true,
+                format!("Created the account {}.{}", account.jid, accounts.inherited_rights(Some(&account.name)).await),
+            )
         }
         AccountRequest::SetPassword { user, password_hash } => {
             accounts.set_password(&user, parse_hash(&password_hash)?).await?;
@@ -98,7 +105,7 @@ pub(super) async fn handle(
             return Ok(());
         }
         AccountRequest::CreateGuestLink { room, lifetime_seconds, max_uses } => {
-            let (link, url) = accounts.create_guest_link(room, Duration::from_secs(lifetime_seconds), max_uses).await?;
+            let (link, url) = accounts.create_guest_link(room, terms(caller, lifetime_seconds), max_uses).await?;
             out.send(Reply::Secret(Secret(url.expose().to_owned()))).await;
             let accounts::GuestLink { id, room, expires_at, .. } = link;
             let expires = timestamp(expires_at).strftime("%Y-%m-%dT%H:%MZ");
@@ -111,6 +118,11 @@ pub(super) async fn handle(
             let guests = accounts.revoke_guest_link(id).await?;
             (true, format!("Revoked the guest link {id}. Guests who lose their access: {guests}."))
         }
+        AccountRequest::Webhooks => return webhooks::list(context, out).await,
+        AccountRequest::CreateWebhook { room, name, nick, urgency } => {
+            (true, webhooks::create(context, &room, &name, nick, urgency, out).await?)
+        }
+        AccountRequest::RevokeWebhook { room, name } => (true, webhooks::revoke(context, &room, &name).await?),
     };
     out.send(Reply::Outcome(Outcome { changed, message, ..Outcome::default() })).await;
     Ok(())
@@ -141,8 +153,9 @@ async fn list(
 
 fn is_match(account: &accounts::Account, text: &str) -> bool {
     let mut fields = account.display_name.iter().chain(&account.groups).chain([&account.name]);
-    account.kind != AccountKind::Guest
-        && (account.jid.as_str() == text || fields.any(|field| field.to_lowercase().contains(text)))
+    let folded = fold_name(text);
+    let has_text = |field: &String| field.contains(text) || !folded.is_empty() && fold_name(field).contains(&folded);
+    account.kind != AccountKind::Guest && (account.jid.as_str() == text || fields.any(has_text))
 }
 
 fn describe((account, refusal): (accounts::Account, Option<accounts::Error>)) -> Reply {

@@ -146,7 +146,10 @@ impl<'a> Arguments<'a> {
             Request::Announce { room, text } => Self { room: room.as_ref(), text: Some(text), ..none },
             Request::Erase { user, dry_run } => Self { user: Some(user), dry_run: Some(*dry_run), ..none },
             Request::Accounts(request) => match request {
-                AccountRequest::List | AccountRequest::Links | AccountRequest::GuestLinks => none,
+                AccountRequest::List
+                | AccountRequest::Links
+                | AccountRequest::GuestLinks
+                | AccountRequest::Webhooks => none,
                 AccountRequest::Search { text, .. } => Self { text: Some(text), ..none },
                 AccountRequest::Invite { user, groups, .. } => {
                     Self { account: user.as_deref(), groups: Some(groups), ..none }
@@ -167,6 +170,9 @@ impl<'a> Arguments<'a> {
                 }
                 AccountRequest::RevokeAppPassword { user, id } => Self { account: Some(user), id: Some(*id), ..none },
                 AccountRequest::CreateGuestLink { room, .. } => Self { room: Some(room), ..none },
+                AccountRequest::CreateWebhook { room, name, .. } | AccountRequest::RevokeWebhook { room, name } => {
+                    Self { room: Some(room), text: Some(name), ..none }
+                }
                 AccountRequest::RevokeLink { id } | AccountRequest::RevokeGuestLink { id } => {
                     Self { id: Some(*id), ..none }
                 }

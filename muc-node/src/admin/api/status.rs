@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tokio::time::timeout;
 use warren_admin::{
     Encoding, Error, ErrorKind, NodeStatus, PeerLink, PeerSummary, Peering, Problem, Reply, Severity, SiteState, Status,
 };
@@ -16,6 +17,8 @@ use crate::admin::status;
 
 /// The time that a node has to report its status, for which it needs neither the event loop nor the store.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(4);
+/// A status without the names of the sites is better than none, if the event loop is stuck.
+const NAMES_TIMEOUT: Duration = Duration::from_millis(500);
 /// The time that a node has to list its peerings.
 const PEERINGS_TIMEOUT: Duration = Duration::from_secs(15);
 
@@ -53,7 +56,12 @@ impl Context {
 }
 
 pub(super) async fn status(context: &Arc<Context>, out: &Sink) -> Result<(), Error> {
-    let status = context.site_status().await;
+    let people = timeout(NAMES_TIMEOUT, context.on_loop(|driver| driver.node().site().people.clone()));
+    let (mut status, people) = tokio::join!(context.site_status(), people);
+    if let Ok(Ok(people)) = people {
+        let names = people.sites.iter().filter_map(|(domain, list)| Some((domain, list.header.name.as_ref()?)));
+        status.site_names = names.map(|(domain, name)| (domain.to_string(), name.to_string())).collect();
+    }
     out.send(Reply::Status(Box::new(status))).await;
     Ok(())
 }
@@ -238,7 +246,7 @@ mod tests {
     fn site_is_not_shown_as_offline_during_a_reconnection() {
         let peer = |json: &str| serde_json::from_str::<PeerSummary>(json).unwrap();
         let mut total = peer(r#"{"state": "Joined", "site": {"state": "Offline"}}"#);
-        assert_eq!(total.state_name(), "Joined");
+        assert_eq!(total.state_name(), "Connected");
         merge_peer(&mut total, peer(r#"{"link": {"encoding": "Compact"}, "site": {"state": "Connected"}}"#));
         assert_eq!(total.site.state, SiteState::Connected);
     }

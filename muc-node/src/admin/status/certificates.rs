@@ -20,6 +20,7 @@ use x509_cert::ext::pkix::name::GeneralName;
 
 use super::problems::{Finding, Reason};
 use super::{millis, timestamp};
+use crate::c2s::authority;
 use crate::link::s2s::names_domain;
 
 /// A certificate is reported as expiring when its remaining validity is below both this time and a fifth of its
@@ -159,12 +160,14 @@ pub(super) struct Watcher {
     /// The inode and the change time of each file when it was last loaded. Unchanged files are not loaded again,
     /// because the CA file may be the system's bundle, which is too large to parse at every poll.
     versions: Option<[Option<(u64, i64, i64)>; 3]>,
+    /// The day of the last load. The site's CA may have renewed the certificate since.
+    day: i64,
     state: CertificateState,
 }
 
 impl Watcher {
     pub(super) fn new(purpose: Purpose, files: Files) -> Self {
-        Self { files, versions: None, state: CertificateState { purpose, leaf: None, reload_error: None } }
+        Self { files, versions: None, day: 0, state: CertificateState { purpose, leaf: None, reload_error: None } }
     }
 
     /// Loads the files if they have changed. Blocks.
@@ -172,8 +175,18 @@ impl Watcher {
         let Files { cert, key, ca } = &self.files;
         let versions =
             [cert, key, ca].map(|path| path.metadata().ok().map(|it| (it.ino(), it.ctime(), it.ctime_nsec())));
-        if self.versions.replace(versions) != Some(versions) || self.state.reload_error.is_some() {
-            match Reloading::new(self.files.clone(), Leaf::load) {
+        let today = authority::today();
+        let is_new_day = std::mem::replace(&mut self.day, today) != today;
+        if self.versions.replace(versions) != Some(versions) || is_new_day || self.state.reload_error.is_some() {
+            let files = self.files.clone();
+            let is_renewable = self.state.purpose == Purpose::Clients;
+            let load = move |mut identity| {
+                if is_renewable {
+                    authority::renew(&files, &mut identity, today)?;
+                }
+                Leaf::load(identity)
+            };
+            match Reloading::periodic(self.files.clone(), || 0, load) {
                 Ok(loaded) => (self.state.leaf, self.state.reload_error) = (Some(loaded.get()), None),
                 Err(error) => self.state.reload_error = Some(error.to_string()),
             }

@@ -1,4 +1,4 @@
-//! The manifests and the certificate of a new site.
+//! The manifests of a new site.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
@@ -6,15 +6,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use clap::Args;
 use data_encoding::HEXLOWER;
-use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-use rcgen::{CertificateParams, DnType, ExtendedKeyUsagePurpose, KeyPair, date_time_ymd};
-use sha2::{Digest, Sha256};
 
 use crate::control::apply::InvalidManifests;
 
-/// Apple's systems refuse a server certificate that is valid for more than 825 days.
-const CERTIFICATE_DAYS: i64 = 820;
 /// The lifetime of the first administrator's link. It is short, because an unpaired site's new store accepts it again.
 pub(super) const ADMIN_LINK_HOURS: i64 = 24;
 
@@ -38,15 +33,8 @@ pub(super) struct Site {
     rooms: Vec<String>,
 }
 
-/// A self-signed certificate and its key, in PEM format.
-pub(super) struct Certificate {
-    pub pem: String,
-    pub key: String,
-    pub fingerprint: String,
-}
-
 impl Site {
-    fn host(&self) -> &str {
+    pub fn host(&self) -> &str {
         self.address.as_deref().unwrap_or(&self.domain)
     }
 
@@ -116,6 +104,9 @@ kind: FederatedRoom
 metadata: {{name: "{room}"}}
 spec:
   serviceRef: {{name: chat}}
+  # The room is in the room list of everybody on this site, so its urgent messages reach them.
+  bookmark: true
+  affiliations: {{entries: [{{jid: "{domain}", affiliation: Member}}]}}
   # Each message shows the account that wrote it.
   config: {{anonymity: NonAnonymous}}
   # The sites that you invite to this room learn its users' addresses. Add allSites: true for every site.
@@ -126,25 +117,6 @@ spec:
         let files = [(super::MANIFESTS.into(), text.clone().into_bytes())];
         warren_crds::manifests::parse(&files).into_objects().map_err(InvalidManifests)?;
         Ok(text)
-    }
-
-    /// Creates the certificate for XMPP clients, which expect the domain, and for browsers, which expect the host.
-    pub fn certificate(&self) -> Result<Certificate, rcgen::Error> {
-        let in_days = |days: i64| {
-            let date = TimeZone::UTC.to_datetime(Timestamp::now() + SignedDuration::from_hours(24 * days));
-            date_time_ymd(date.year().into(), date.month().unsigned_abs(), date.day().unsigned_abs())
-        };
-        let mut names = vec![self.domain.clone(), self.host().to_owned()];
-        names.dedup();
-        let mut params = CertificateParams::new(names)?;
-        params.distinguished_name.push(DnType::CommonName, self.domain.as_str());
-        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth];
-        params.not_before = in_days(-1);
-        params.not_after = in_days(CERTIFICATE_DAYS);
-        let key = KeyPair::generate()?;
-        let certificate = params.self_signed(&key)?;
-        let fingerprint = HEXLOWER.encode(&Sha256::digest(certificate.der()));
-        Ok(Certificate { pem: certificate.pem(), key: key.serialize_pem(), fingerprint })
     }
 }
 

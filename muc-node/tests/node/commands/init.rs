@@ -55,3 +55,24 @@ async fn environment_with_windows_line_endings_is_named_as_the_cause() {
         assert!(!output.status.success() && error.contains("Windows line endings"), "{command}: {error}");
     }
 }
+
+#[tokio::test]
+async fn certificate_replaces_a_ca_only_on_request() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = |name: &str| dir.path().join("warren").join(name);
+    assert!(run(&["certificate"], dir.path()).await.err.contains("--dir"));
+    assert_eq!(run(&["init", "ship.example", "--address", "192.0.2.2"], dir.path()).await.code, 0);
+    let ca = fs::read(path("ca.crt")).unwrap();
+    assert_eq!(run(&["certificate"], dir.path()).await.code, 0);
+
+    let manifests = fs::read_to_string(path("warren.yaml")).unwrap();
+    fs::write(path("warren.yaml"), manifests.replace("192.0.2.2", "192.0.2.3")).unwrap();
+    assert!(run(&["certificate"], dir.path()).await.err.contains("is not for ship.example and 192.0.2.3"));
+    fs::remove_file(path("ca.key")).unwrap();
+    assert!(run(&["certificate"], dir.path()).await.err.contains("whose key is not here"));
+    assert_eq!(fs::read(path("ca.crt")).unwrap(), ca);
+
+    assert_eq!(run(&["certificate", "--replace"], dir.path()).await.code, 0);
+    assert_ne!(fs::read(path("ca.crt")).unwrap(), ca);
+    assert_eq!(fs::metadata(path("ca.key")).unwrap().permissions().mode() & 0o077, 0);
+}

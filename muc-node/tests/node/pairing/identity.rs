@@ -108,6 +108,9 @@ async fn damaged_and_foreign_identities_change_nothing() {
     declare_identity(hub);
     let own = hub.read("identity.yaml");
     hub.assert_fails("peer restore-identity absent.yaml", "cannot read absent.yaml").await;
+    let utf16: Vec<_> = format!("\u{feff}{own}").encode_utf16().flat_map(u16::to_le_bytes).collect();
+    fs::write(hub.path("powershell.txt"), utf16).unwrap();
+    hub.ok("peer restore-identity powershell.txt").await;
     hub.assert_fails("peer restore-identity rooms.db-shm", "contains no identity").await;
     for (text, error) in [
         (own[..own.len() - 30].to_owned(), "damaged or incomplete"),

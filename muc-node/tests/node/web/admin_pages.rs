@@ -8,13 +8,14 @@ use warren_store::{Options, StoreError};
 
 use super::account_links::{link_in, redeem};
 use super::client::{Response, Xmpp, http, submit};
-use super::site::WebSite;
+use super::site::{ROOM, WebSite};
 use crate::common::eventually;
 use crate::site::SERVICE_FILE;
 
-const PAGES: [&str; 5] = ["/admin", BOB, "/admin/invite", "/admin/guests", "/admin/sites"];
+const PAGES: [&str; 5] = ["/admin", BOB, "/admin/invite", "/admin/guests", WEBHOOKS];
+const WEBHOOKS: &str = "/admin/webhooks";
 const BOB: &str = "/admin/person?user=bob";
-const FORMS: [(&str, &str); 8] = [
+const FORMS: [(&str, &str); 11] = [
     (BOB, "action=groups&groups=&admin=on"),
     (BOB, "action=reset"),
     (BOB, "action=disable"),
@@ -23,6 +24,9 @@ const FORMS: [(&str, &str); 8] = [
     ("/admin/invite", "revoke=1"),
     ("/admin/guests", "room=ops&hours=1&guests=1"),
     ("/admin/guests", "revoke=1"),
+    ("/admin/invite", "names=Eve"),
+    (WEBHOOKS, "room=ops&sender=Eve"),
+    (WEBHOOKS, "room=ops&revoke=eve"),
 ];
 const CONFIRM: (&str, &str) = ("/admin/confirm", "password=correct-horse&next=/admin/sites");
 const WEB_CALL: &str = r#""via":"web""#;
@@ -64,6 +68,7 @@ async fn users_guests_and_former_administrators_can_use_no_route() {
     for cookie in [&bob, guest.cookie(), &root] {
         assert_eq!(submit(site.addr, CONFIRM.0, cookie, CONFIRM.1).await.status, 403);
         assert_locked_out(&site, cookie, 403).await;
+        assert_eq!(site.get("/admin/sites", cookie).await.status, 403);
         assert_eq!(site.get("/session", cookie).await.json()["admin"], false);
     }
     site.ok("account set-groups root admins").await;
@@ -95,9 +100,10 @@ async fn stale_login_and_cross_site_form_can_use_no_route() {
         assert_eq!(submit(site.addr, CONFIRM.0, &root, &format!("password={password}")).await.status, 403);
     }
     assert_locked_out(&site, &root, 403).await;
+    assert_eq!(site.get("/admin/sites", &root).await.status, 200, "reading the sites needs no password");
 
     assert_eq!(submit(site.addr, CONFIRM.0, &root, CONFIRM.1).await.header("location"), "/admin/sites");
-    assert_eq!(site.get("/admin/sites", &root).await.status, 200);
+    assert_eq!(site.get(WEBHOOKS, &root).await.status, 200);
     let elsewhere = submit(site.addr, CONFIRM.0, &root, "password=correct-horse&next=//other.example").await;
     assert_eq!(elsewhere.header("location"), "/admin");
 }
@@ -165,6 +171,83 @@ async fn administrator_manages_people_and_links_and_each_action_is_audited() {
         let parts = [WEB_CALL, "root@example.test", &format!(" {action}\""), "succeeded"];
         assert!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{action}: {log}");
     }
+}
+
+#[tokio::test]
+async fn webhook_is_shown_once_stored_as_a_hash_and_refused_after_its_revocation() {
+    let (site, root) = start().await;
+    let page = submit(site.addr, WEBHOOKS, &root, "room=ops&sender=Night+Watch").await;
+    let path = format!("/hooks/{}", page.body.split("/hooks/").nth(1).unwrap().split('"').next().unwrap());
+    let token = path.strip_prefix("/hooks/ops/night-watch/").unwrap();
+    let post = async || http(site.addr, &format!("POST {path}"), &[], "all is well").await.status;
+    let mut ann = site.occupant().await;
+    assert_eq!(post().await, 200);
+    assert!(ann.expect("all is well").await.contains("/Night Watch"));
+
+    let list = site.get(WEBHOOKS, &root).await;
+    assert_eq!(list.body.matches("name=\"revoke\"").count(), 1, "the declared webhook has no button");
+    let stored = ["rooms.db", "rooms.db-wal"].map(|name| std::fs::read(site.path(name)).unwrap()).concat();
+    let listed = site.ok("webhook list").await;
+    assert!(listed.contains("night-watch") && listed.contains("declared"), "{listed}");
+    for text in [list.body, listed, site.node().log(), String::from_utf8_lossy(&stored).into_owned()] {
+        assert!(!text.contains(token));
+    }
+    assert_eq!(submit(site.addr, WEBHOOKS, &root, "room=ops&revoke=alerts").await.status, 400);
+    assert_eq!(submit(site.addr, WEBHOOKS, &root, "room=ops&revoke=night-watch").await.status, 200);
+    assert_eq!(post().await, http(site.addr, "POST /hooks/ops/absent/token", &[], "text").await.status);
+    site.node().wait_for_log("webhook revoke").await;
+    let log = site.node().log();
+    for action in ["webhook create", "webhook revoke"] {
+        let parts = [WEB_CALL, "root@example.test", action, "succeeded"];
+        assert!(log.lines().any(|line| parts.iter().all(|part| line.contains(part))), "{action}: {log}");
+    }
+}
+
+#[tokio::test]
+async fn links_end_for_good_with_the_rights_or_the_password_of_their_creator() {
+    let (site, root) = start().await;
+    for (name, loss, restoration) in [
+        ("amy", "account set-groups amy --none", "account set-groups amy admins"),
+        ("ben", "account disable ben", "account enable ben"),
+        ("cal", "account reset cal", "account list"),
+    ] {
+        let cookie = site.add_account(name).await;
+        site.ok(&format!("account set-groups {name} admins")).await;
+        let sign_up = link_in(&submit(site.addr, "/admin/invite", &cookie, "user=eve&admin=on").await.body);
+        let page = submit(site.addr, "/admin/guests", &cookie, "room=ops&hours=1&guests=2").await;
+        assert_eq!(site.get(&sign_up, "").await.status, 200);
+        let output = site.ok(loss).await;
+        if output.contains("/reset/") {
+            assert_eq!(redeem(site.addr, &link_in(&output), "").await.status, 303);
+        }
+        site.ok(restoration).await;
+        assert_eq!(redeem(site.addr, &sign_up, "").await.status, 404, "{loss}");
+        let revoke = format!("name=\"revoke\" value=\"{}\"", button(&page, "revoke"));
+        assert!(!site.get("/admin/guests", &root).await.body.contains(&revoke), "{loss}");
+    }
+}
+
+#[tokio::test]
+async fn invitation_names_a_damaged_link_a_lookalike_and_inherited_memberships() {
+    let (site, root) = start().await;
+    let invite = async |form: &str| submit(site.addr, "/admin/invite", &root, form).await;
+    let link = link_in(&invite("user=eve").await.body);
+    assert!(link.rsplit('/').next().unwrap().bytes().all(|byte| byte.is_ascii_alphanumeric()), "{link}");
+    assert!(site.get(&link[..link.len() - 1], "").await.body.contains("damaged"));
+
+    let cyrillic = "user=%D0%B0nn";
+    eventually("a refusal", async || invite(cyrillic).await.body.contains("looks like the account ann")).await;
+    assert!(invite("user=Ann+Lee").await.body.contains("ann.lee"));
+
+    let mut sam = Xmpp::with_session(site.addr, &site.add_account("sam").await).await;
+    let room = ROOM.replace("ops@", "sams@");
+    sam.join(&room, "Sam").await;
+    let form = "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x>";
+    let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
+    sam.send(&format!("<iq xmlns='jabber:client' type='set' id='configure' to='{room}'>{query}</iq>")).await;
+    assert!(sam.expect("'configure'").await.contains("type='result'"));
+    site.ok("account delete sam").await;
+    assert!(invite("user=sam").await.body.contains("already a member of 1 room"));
 }
 
 #[tokio::test]

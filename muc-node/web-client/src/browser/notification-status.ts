@@ -9,6 +9,8 @@ import { registerWorker, registration } from "./service-worker";
 const RENEWAL_INTERVAL_MS = 30 * 60_000;
 
 let renewedAt = 0;
+/** Whether the last renewal has left this browser with a subscription. */
+export let hasPush = false;
 
 export async function setUpNotifications(): Promise<NotificationStatus> {
   // Here, browsers report a denied permission that no setting can grant.
@@ -20,7 +22,9 @@ export async function setUpNotifications(): Promise<NotificationStatus> {
   if (Notification.permission !== "granted") return { state: Notification.permission };
   renewedAt = Date.now();
   try {
-    return await renewSubscription(registration ?? (await registerWorker(language)));
+    const status = await renewSubscription(registration ?? (await registerWorker(language)));
+    hasPush = status.state === "on";
+    return status;
   } catch (error) {
     return { state: "noWorker", detail: (error as Error).message };
   }

@@ -1,18 +1,20 @@
 // Shows the tab's notifications, and closes those of the tab and of push.
 import type { Client } from "../state/client";
 import { type Alert, notificationOptions } from "../text/alert";
+import { mayHaveShortCode } from "../text/spans";
+import { withoutMarkers } from "../text/styling";
+import { hasAttention } from "./attention";
 import { currentRoute, navigate, type Route } from "./route";
 import { registration } from "./service-worker";
+import { loadShortCodes } from "./short-codes";
 import { chime } from "./sound";
 
 /** The open notifications that were shown without a service worker, by tag. */
 const pageNotifications = new Map<string, Notification>();
 
-export const hasAttention = () => !document.hidden && document.hasFocus();
-
 export const mayNotify = () => "Notification" in window && Notification.permission === "granted";
 
-function isInView({ room, person }: Route) {
+function isInView({ room, person }: Pick<Route, "room" | "person">) {
   const route = currentRoute();
   return hasAttention() && route.room === room && route.person === person;
 }
@@ -37,15 +39,19 @@ export async function showNotification(title: string, options: NotificationOptio
   };
 }
 
-export async function notify(alert: Alert, sound: boolean) {
+/** `hasPush` is true if this browser has a Web Push subscription. */
+export async function notify(alert: Alert, sound: boolean, hasPush: boolean) {
   // The user may have left a focused tab unattended.
   if (isInView(alert) && !alert.urgent) return;
   if (sound) chime();
-  if (!mayNotify()) return;
+  // iOS does not merge notifications by their tag. Only an app on its home screen has this property set.
+  if (!mayNotify() || (hasPush && alert.pushed && Reflect.get(navigator, "standalone"))) return;
   // After a reconnection, the general notification for a room would repeat the pushes.
   const isGeneral = !alert.message && !alert.person;
   if (isGeneral && (await openNotifications()).some((other) => routeOf(other).room === alert.room)) return;
-  await showNotification(alert.title, notificationOptions(alert));
+  const shortCodes = alert.styled && mayHaveShortCode(alert.text) ? await loadShortCodes() : undefined;
+  const text = alert.styled ? withoutMarkers(alert.text, { shortCodes }) : alert.text;
+  await showNotification(alert.title, notificationOptions({ ...alert, text }));
 }
 
 export async function closeSeenNotifications({ rooms }: Client) {
@@ -55,6 +61,9 @@ export async function closeSeenNotifications({ rooms }: Client) {
     if (!route.room) continue;
     const { timestamp } = notification as { timestamp?: number };
     const room = rooms.get(route.room);
-    if (route.message ? room?.isNotificationObsolete(route.message, timestamp) : isInView(route)) notification.close();
+    const { message, named } = route;
+    // A page for the user repeats although its message has been seen.
+    if (message && named && !isInView(route) && !room?.hasAcknowledged(message)) continue;
+    if (message ? room?.isNotificationObsolete(message, timestamp) : isInView(route)) notification.close();
   }
 }

@@ -14,6 +14,7 @@ import type { Account, Context } from "./context";
 import { Directory } from "./directory";
 import type { FileService } from "./files";
 import { Invitations } from "./invitations";
+import { OutsideMentions } from "./outside-mentions";
 import { labelOf } from "./people";
 import { PrivateChats } from "./private-chats";
 import { Room } from "./room";
@@ -26,6 +27,7 @@ const MAX_PREFERENCES_AGE_MS = 10_000;
 export class Client implements Context {
   readonly rooms = new Map<string, Room>();
   readonly blocklist = new Blocklist(this);
+  readonly outsideMentions = new OutsideMentions(this);
   readonly directory: Directory;
   readonly invitations: Invitations;
   readonly privateChats: PrivateChats;
@@ -68,11 +70,14 @@ export class Client implements Context {
   }
 
   get hasUrgent() {
-    return [...this.rooms.values()].some((room) => room.inbox.urgent.length > 0);
+    const rooms = [...this.rooms.values()];
+    return (
+      rooms.some((room) => room.inbox.urgent.length > 0) || this.outsideMentions.all.some((it) => it.entry?.urgent)
+    );
   }
 
   get inboxCount() {
-    const counts = [...this.rooms.values()].map((room) => room.addressed);
+    const counts = [this.outsideMentions.all.length, ...[...this.rooms.values()].map((room) => room.addressed)];
     return [...counts, ...this.privateChats.all.map((chat) => chat.unread)].reduce((sum, count) => sum + count, 0);
   }
 
@@ -119,7 +124,8 @@ export class Client implements Context {
       else if (!bookmarks.some((bookmark) => bookmark.jid === jid)) this.#applyBookmark({ jid });
     }
     for (const bookmark of bookmarks) this.#applyBookmark(bookmark);
-    for (const item of positions) this.rooms.get(attr(item, "id"))?.unread.adopt(parseReadState(item));
+    this.outsideMentions.all = [];
+    for (const item of positions) this.#adoptReadState(item);
     // This releases the stored notifications, whose handling depends on the room list.
     link.send(xml("presence", {}, capabilities()));
     this.connected = true;
@@ -259,6 +265,8 @@ export class Client implements Context {
     const room = this.rooms.get(bookmark.jid) ?? new Room(this, bookmark);
     room.bookmark = { ...room.bookmark, ...bookmark };
     this.rooms.set(room.jid, room);
+    // The room's own count finds these mentions.
+    this.outsideMentions.forget(room.jid);
     return room;
   }
 
@@ -321,11 +329,17 @@ export class Client implements Context {
         }
       }
     } else if (items && attr(items, "node") === ns.DISPLAYED) {
-      for (const item of items.getChildren("item")) {
-        const room = this.rooms.get(attr(item, "id"));
-        if (room?.unread.adopt(parseReadState(item))) room.recount();
-      }
+      for (const item of items.getChildren("item")) this.#adoptReadState(item)?.recount();
+      for (const item of items.getChildren("retract")) this.outsideMentions.forget(attr(item, "id"));
     }
+  }
+
+  /** Returns the room, if it is in the list and another device has changed its state. */
+  #adoptReadState(item: Element) {
+    const jid = attr(item, "id");
+    const room = this.rooms.get(jid);
+    if (!room) this.outsideMentions.adopt(jid, parseReadState(item));
+    return room?.unread.adopt(parseReadState(item)) ? room : undefined;
   }
 
   #receiveFromService(from: string, message: Element) {
@@ -338,6 +352,8 @@ export class Client implements Context {
       void this.directory
         .resolve(bare(attr(decline, "from")))
         .then((person) => this.announce(t.declinedBy(labelOf(person), childText(decline, "reason"))));
+    } else if (message.getChild("mentions", ns.MENTIONS) && !this.rooms.has(from)) {
+      void this.outsideMentions.receive(from, attr(message, "id"), !message.getChild("delay", ns.DELAY));
     } else if (body && (this.rooms.get(from)?.occupancy.joined ?? true)) {
       // For a room in the list, unread marks replace the notifications from the time before the join.
       this.announce(body);

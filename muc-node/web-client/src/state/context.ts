@@ -9,6 +9,8 @@ import type { Store } from "./store";
 /** The response of `/session`, without the password. */
 export interface Account {
   jid: string;
+  /** The name as the user has spelled it. A node of an earlier release omits it. */
+  name?: string;
   nick: string;
   roomDomain: string;
   accountId?: string;

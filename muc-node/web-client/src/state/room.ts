@@ -1,20 +1,21 @@
 // One room of the user's list. It keeps the occupancy, the history, the unread counts and the outbox in step.
-import { wordAlert } from "../text/alert";
 import { t } from "../text/catalogue";
-import { summaryOf } from "../text/format";
-import { hasPhrase } from "../text/words";
+import { proseOf } from "../text/prose";
+import { foldCase, hasPhrase } from "../text/words";
 import type { Bookmark } from "../xmpp/account";
 import { ping, submitForm } from "../xmpp/administration";
 import { readArchive } from "../xmpp/archive";
 import { fetchRoomInfo, fetchSites, type RoomInfo, type Site } from "../xmpp/discovery";
-import { type Entry, parseEntry } from "../xmpp/entry";
+import { type Entry, type Mention, parseEntry } from "../xmpp/entry";
 import type { Values } from "../xmpp/forms";
 import { failedWith, Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
 import type { Draft } from "../xmpp/outgoing";
+import type { Person } from "../xmpp/people";
 import { statusCodes } from "../xmpp/presence";
 import { attr, domain, type Element, localpart } from "../xmpp/stanza";
 import type { InboxItem } from "../xmpp/unread";
+import { alertOf } from "./alerts";
 import type { Context } from "./context";
 import { Delivery } from "./delivery";
 import { followsRecovery, History } from "./history";
@@ -159,6 +160,10 @@ export class Room {
     return this.isOwner || this.occupancy.self?.affiliation === "admin";
   }
 
+  get mayInvite() {
+    return this.isAdmin || !!this.info?.anyoneInvites;
+  }
+
   get maySendUrgent() {
     if (isGuest(this.context.account.jid)) return false;
     const senders = this.info?.urgentSenders;
@@ -202,11 +207,31 @@ export class Room {
 
   weigh(entry: Entry): Weight {
     if (entry.removal || this.isOwn(entry)) return "none";
-    const { account, preferences } = this.context;
-    const own = entry.mentioned?.filter(({ all, jid, id }) => all || (jid ? jid === account.jid : id === this.ownId));
+    const own = entry.mentioned?.filter((mention) => mention.all || this.#namesUser(mention));
     if (entry.kind !== "text") return own?.some(({ repeated }) => !repeated) ? "mention" : "none";
-    const hasWord = (word: string) => hasPhrase(`${entry.reply?.quote ?? ""} ${summaryOf(entry)}`, word);
-    return own?.length || entry.urgent || preferences.words.some(hasWord) ? "mention" : "message";
+    // Few messages have the word at all, and that test needs no parser.
+    const hasWord = (word: string) => hasPhrase(entry.text, word) && hasPhrase(proseOf(entry), word);
+    return own?.length || entry.urgent || this.context.preferences.words.some(hasWord) ? "mention" : "message";
+  }
+
+  #namesUser({ jid, id }: Mention) {
+    return jid ? jid === this.context.account.jid : id === this.ownId;
+  }
+
+  /** False if the message is not loaded. */
+  hasAcknowledged(id: string) {
+    const message = this.history.messages.find(({ versions }) => versions.includes(id));
+    return !!message?.reactions.get(this.ownId ?? "")?.emojis?.length;
+  }
+
+  /** The site of a mentioned person whose name another person in the room has too. */
+  siteOfNamesake({ jid, name }: Mention) {
+    const { account, directory } = this.context;
+    if (!jid || !this.isShared) return undefined;
+    const isNamesake = (other: Person) =>
+      other.jid && other.jid !== jid && foldCase(other.name) === foldCase(name.slice(1));
+    const people = [directory.person(account.jid, this.nick), ...this.knownPeople];
+    return people.some(isNamesake) ? directory.siteName(domain(jid)) : undefined;
   }
 
   /** Whether the message of a notification has been seen on any device, or removed. */
@@ -422,17 +447,11 @@ export class Room {
     const weight = this.weigh(entry);
     if (weight === "none") return;
     this.alertsOnEntry = false;
-    const summary = {
-      room: this.jid,
-      id: entry.id,
-      name: this.name,
-      author: this.partner ? this.label : labelOf(this.authorOf(entry)),
-      text: summaryOf(entry),
-      private: !!this.partner,
-      urgent: entry.urgent,
-    };
+    const author = this.partner ? this.label : labelOf(this.authorOf(entry));
+    const place = { room: this.jid, name: this.name, author, private: !!this.partner };
+    const alert = alertOf(entry, place, (mention) => this.#namesUser(mention));
     const isWanted = () => this.notify === "all" || (this.notify === "mentions" && weight !== "message");
-    this.context.alert(wordAlert(summary, t.alerts), isWanted);
+    this.context.alert({ ...alert, pushed: alert.pushed || this.notify === "all" }, isWanted);
   }
 
   #receiveError(stanza: Element) {

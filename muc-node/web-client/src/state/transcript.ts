@@ -17,6 +17,7 @@ export const removedContent = (removal: Removal) => ({
   reply: undefined,
   mentioned: undefined,
   urgent: undefined,
+  spoiler: undefined,
   emojis: undefined,
   removal,
 });
@@ -27,9 +28,9 @@ function remove(message: Message, removal: Removal) {
 }
 
 /** A file ends only with its message, so it stays visible even if the correction omits it. */
-function correct(message: Message, { text, mentioned, unstyled, files = [] }: Entry) {
+function correct(message: Message, { text, mentioned, unstyled, spoiler, files = [] }: Entry) {
   const all = new Map([...(message.files ?? []), ...files].map((file) => [file.id, file]));
-  Object.assign(message, { mentioned, unstyled }, splitCaption(text, [...all.values()]));
+  Object.assign(message, { mentioned, unstyled, spoiler }, splitCaption(text, [...all.values()]));
 }
 
 /** `later` holds amendments from beyond the end of `entries`. */

@@ -11,6 +11,12 @@ export interface Alert {
   text: string;
   /** The notification stays until the user has seen the message or dismisses it. */
   urgent?: boolean;
+  /** The page names the user, and repeats until the user acknowledges it. */
+  named?: boolean;
+  /** The markers in `text` have not been removed yet. */
+  styled?: boolean;
+  /** The node sends a push for the same message. */
+  pushed?: boolean;
 }
 
 /** A message in the form of the node's push payload. */
@@ -23,6 +29,7 @@ export interface MessageSummary {
   text: string;
   private?: boolean;
   urgent?: boolean;
+  named?: boolean;
   /** Above 1 for the repeat of an urgent notification. */
   attempt?: number;
   /** Above 1 if the notification combines a backlog. */
@@ -30,28 +37,30 @@ export interface MessageSummary {
 }
 
 export function wordAlert(summary: MessageSummary, templates: ReadonlyMap<string, string>): Alert {
-  const { room, id, text, urgent, attempt = 1, count = 1 } = summary;
+  const { room, id, text, urgent, named, attempt = 1, count = 1 } = summary;
   const fill = (key: keyof Texts["alerts"]) =>
     templates.get(key)?.replace(/\{(\w+)\}/g, (_, field: keyof MessageSummary) => String(summary[field] ?? "")) ?? "";
   const title = fill(summary.private ? "private" : "inRoom");
+  const [first, repeat] = named ? (["urgentForYou", "reminderForYou"] as const) : (["urgent", "reminder"] as const);
   return {
     room,
     message: id || undefined,
-    title: urgent ? `${fill(attempt > 1 ? "reminder" : "urgent")} · ${title}` : title,
+    title: urgent ? `${fill(attempt > 1 ? repeat : first)} · ${title}` : title,
     text: count > 1 ? fill("backlog") : text,
     urgent,
+    ...(named && { named }),
   };
 }
 
 /** A push has only the start of a long text. */
 const TAG_TEXT_LENGTH = 100;
 
-export const notificationOptions = ({ room, message, person, text, urgent }: Alert) => ({
+export const notificationOptions = ({ room, message, person, text, urgent, named }: Alert) => ({
   body: text,
   // With a common tag, the tabs and the service worker show one notification.
   tag: `${room} ${message ?? text.slice(0, TAG_TEXT_LENGTH)}`,
   // The route that a tap opens.
-  data: { room, ...(message && { message }), ...(person && { person }) },
-  icon: "/static/icon.svg",
+  data: { room, ...(message && { message }), ...(person && { person }), ...(named && { named: "true" }) },
+  icon: "/static/icon-192.png",
   requireInteraction: !!urgent,
 });

@@ -55,9 +55,21 @@ export function formatRounded(value: number, unit: string) {
   return `${formats.size.format(near / 1000 ** power)}\u00A0${["", "k", "M", "G"][power] ?? ""}${unit}`;
 }
 
-/** The text of a message, for places that do not display its files. */
-export const summaryOf = ({ text, files = [] }: { text: string; files?: { name: string }[] }) =>
-  [text, ...files.map(({ name }) => `📎 ${name}`)].filter(Boolean).join("\n");
+export const spoilerLabel = (hint: string) => (hint ? `${t.spoiler}: ${hint}` : t.spoiler);
+
+/** The text of a message, for places that neither display its files nor can hide a spoiler. */
+export function summaryOf({
+  text,
+  files = [],
+  spoiler,
+}: {
+  text: string;
+  files?: { name: string }[];
+  spoiler?: string;
+}) {
+  if (spoiler !== undefined) return spoilerLabel(spoiler);
+  return [text, ...files.map(({ name }) => `📎 ${name}`)].filter(Boolean).join("\n");
+}
 
 /** Turns a text, an error or a stored failure into a sentence. */
 export function describe(problem: unknown) {

@@ -39,6 +39,7 @@ const SHORT_CODES = String.raw`(?<=^|[\s(]|${UNSPACED})(?<codes>(?::[\w+-]{1,60}
 
 const ANY_SPAN = new RegExp([LINK, CODE, EMPHASIS, LABEL, SHORT_CODES].join("|"), "giu");
 const ONLY_LINK = new RegExp(LINK, "giu");
+export const CODE_SPANS = new RegExp(CODE, "gu");
 const ANY_SHORT_CODE = new RegExp(SHORT_CODES, "u");
 
 export const mayHaveShortCode = (text: string) => ANY_SHORT_CODE.test(text);
@@ -75,6 +76,9 @@ function parseMatch({ marker, inner = "", code, label, codes }: Record<string, s
 export function parseSpans(text: string, options: Options = {}): Styled[] {
   const pattern = options.unstyled ? ONLY_LINK : ANY_SPAN;
   const readAddress = addressReader(text);
+  const code = options.unstyled ? [] : [...text.matchAll(CODE_SPANS)];
+  // Code binds more tightly than the other markers, so that the node can find it without parsing those.
+  const isInCode = (offset: number) => code.some((span) => span.index < offset && offset < span.index + span[0].length);
   const spans: Styled[][] = [];
   let position = 0;
   let searchFrom = 0;
@@ -88,7 +92,7 @@ export function parseSpans(text: string, options: Options = {}): Styled[] {
     const parsed: Styled[] | undefined = address
       ? [{ tag: "a", text: source, url: scheme?.includes(":") ? source : `https://${source}` }]
       : parseMatch(match.groups, options);
-    if (parsed) {
+    if (parsed && !isInCode(match.index + source.length)) {
       spans.push(parsePlain(text.slice(position, match.index), options), parsed);
       position = match.index + source.length;
     }

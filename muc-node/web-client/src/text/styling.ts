@@ -1,6 +1,8 @@
 // Parses a message into blocks: those of XEP-0393, and lists. No part of the input becomes markup.
+// The node has the same rules (`room/src/body.rs`). Both test them with `test/text-vectors.json`.
 import { type Direction, directionOf } from "./direction";
-import { type Options, parseSpans, type Styled } from "./spans";
+import { CODE_SPANS, type Options, parseSpans, type Styled } from "./spans";
+import { GAP } from "./words";
 
 export type { Styled };
 
@@ -103,3 +105,27 @@ export function parseStyling(text: string, options: Options = {}): Styled[] {
   const lines = text.split(/\r?\n/);
   return options.unstyled ? parseParagraphs(lines, options) : parseBlocks(lines, options, 0);
 }
+
+/** Replaces code and quotations with a `GAP`. They mention nobody. */
+export function withoutVerbatim(text: string) {
+  const lines = text.split(/\r?\n/);
+  const isVerbatim = (block: Styled) => typeof block === "object" && ["pre", "blockquote"].includes(block.tag);
+  const parts: string[] = [];
+  for (let start = 0; start < lines.length;) {
+    const run = parseRun(lines, start, {}, 0);
+    parts.push(run.blocks?.some(isVerbatim) ? GAP : run.lines.join("\n").replace(CODE_SPANS, GAP));
+    start += run.lines.length;
+  }
+  return parts.join("\n");
+}
+
+function toPlain(node: Styled): string {
+  if (typeof node === "string") return node;
+  if (node.tag === "a") return node.text;
+  const isContainer = ["blockquote", "ul", "ol"].includes(node.tag);
+  const text = node.children.map(toPlain).join(isContainer ? "\n" : "");
+  return node.tag === "blockquote" ? text.replace(/^/gm, "> ") : text;
+}
+
+/** The text that a reader sees, for a place without styles. A quotation keeps its `>`. */
+export const withoutMarkers = (text: string, options?: Options) => parseStyling(text, options).map(toPlain).join("\n");

@@ -6,6 +6,9 @@ export const UNSPACED = String.raw`(?:(?=[\p{L}\p{M}\p{N}])[\p{scx=Han}\p{scx=Hi
 /** A pattern for a character that forms one word with its like. */
 export const WORD_CHARACTER = String.raw`(?:(?!${UNSPACED}|\p{Variation_Selector})[\p{L}\p{M}\p{N}])`;
 
+/** Stands for text that is not prose. It is neither white space nor part of a word. */
+export const GAP = "\uFFFC";
+
 /** The spelling that an address has on the network (RFC 3491). */
 export const foldAddress = (text: string) =>
   text.normalize("NFKC").toLowerCase().replaceAll("ß", "ss").replaceAll("ς", "σ");
@@ -58,7 +61,9 @@ export function wordOffsets(text: string, phrase: string) {
   return offsets;
 }
 
-export const hasPhrase = (text: string, phrase: string) => wordOffsets(foldCase(text), foldCase(phrase)).length > 0;
+const foldPhrase = (text: string) => foldCase(text).trim().replace(/\s+/g, " ");
+
+export const hasPhrase = (text: string, phrase: string) => wordOffsets(foldPhrase(text), foldPhrase(phrase)).length > 0;
 
 const segmenter = new Intl.Segmenter();
 

@@ -12,6 +12,7 @@ import { Entrance } from "./entrance";
 import { arrowStep, ShellContext, useWindowEvent } from "./hooks";
 import { IconButton } from "./icon";
 import { InboxView } from "./inbox-view";
+import { NotificationsView } from "./notifications-view";
 import { PrivateView } from "./private-view";
 import { RoomView } from "./room-view";
 import { SearchView } from "./search-view";
@@ -53,6 +54,7 @@ function View({ client, route }: { client: Client; route: Route }) {
   const room = client.rooms.get(route.room ?? "");
   if (route.page === "search") return <SearchView route={route} />;
   if (route.page === "inbox") return <InboxView />;
+  if (route.page === "notifications") return <NotificationsView />;
   if (chat) return <PrivateView key={href(route)} chat={chat} room={room} />;
   if (room && room.state !== "refused") return <RoomView key={room.jid} room={room} linked={route.message} />;
   if (route.room) return <Entrance key={route.room} jid={route.room} room={room} />;
@@ -67,6 +69,7 @@ export function App({ client }: { client: Client }) {
   const rooms = client.sortedRooms;
 
   const counts = [
+    client.outsideMentions.all.length,
     ...rooms.map((room) => (room.notify === "none" ? room.inbox.urgent.length : room.addressed)),
     ...client.privateChats.all.map((chat) => chat.unread),
   ];

@@ -3,10 +3,9 @@ import type { ComponentChild } from "preact";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Problem, Select, Shortened } from "./controls";
-import { Commands } from "./dialogs/commands";
 import { Invite } from "./dialogs/invite";
 import { Members } from "./dialogs/members";
-import { ChangeNickname, ChangeTopic, DestroyRoom, LeaveRoom, ReserveName } from "./dialogs/room-actions";
+import { ChangeNickname, ChangeTopic, DestroyRoom, LeaveRoom } from "./dialogs/room-actions";
 import { RoomSettings } from "./dialogs/room-settings";
 import { useAction, useShell } from "./hooks";
 import { IconButton } from "./icon";
@@ -40,14 +39,11 @@ export function Details({ room, onClose }: { room: Room; onClose: () => void }) 
               <StyledText text={room.topic} />
             </div>
           )}
-          <small>{room.jid}</small>
           {info?.showsAddresses && <small>{t.showsAddresses}</small>}
           <Select label={t.notifyMe} options={t.notifyLevels} value={room.notify} onChange={setNotify} />
           {info?.hasPassword && <small>{t.notifyPasswordHint}</small>}
           <Problem error={error} />
-          {(room.isAdmin || info?.anyoneInvites) && (
-            <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>
-          )}
+          {room.mayInvite && <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>}
         </section>
         {room.state === "ready" && <People room={room} />}
         {room.state === "ready" && sites.length > 0 && (
@@ -67,9 +63,8 @@ export function Details({ room, onClose }: { room: Room; onClose: () => void }) 
           {(room.isModerator || info?.anyoneSetsTopic) && action(t.changeTopic, <ChangeTopic room={room} />)}
           {room.isOwner && action(t.roomSettings, <RoomSettings room={room} />)}
           {room.isAdmin && action(t.members, <Members room={room} />)}
-          {action(t.changeNickname, <ChangeNickname room={room} />)}
-          {action(t.register, <ReserveName room={room} />)}
-          {action(t.commands, <Commands room={room} />)}
+          {/* Elsewhere, people see the name of the account. */}
+          {info && !info.showsAddresses && action(t.changeNickname, <ChangeNickname room={room} />)}
           {action(t.leave, <LeaveRoom room={room} />)}
           {room.isOwner && <div class="problem">{action(t.destroy, <DestroyRoom room={room} />)}</div>}
         </section>

@@ -11,6 +11,7 @@ import { Form, Input } from "./controls";
 import { LeaveRoom } from "./dialogs/room-actions";
 import { Header } from "./header";
 import { useLoaded, useShell } from "./hooks";
+import { OutsideRow } from "./inbox-view";
 import { Report } from "./report";
 import { Unsent } from "./unsent";
 
@@ -31,6 +32,7 @@ export function Entrance({ jid, room }: { jid: string; room?: Room }) {
     if (local && local !== jid && !room) location.replace(href({ ...currentRoute(), room: local }));
   }, [local, jid, room]);
   const refusal = room?.refusal;
+  const mentions = client.outsideMentions.all.filter((mention) => mention.room === jid);
   const join = (field: (name: string) => string) =>
     client.join({
       jid,
@@ -42,6 +44,13 @@ export function Entrance({ jid, room }: { jid: string; room?: Room }) {
       <Header title={info?.name || room?.name || localpart(jid)} subtitle={info?.description}>
         {room && <button onClick={() => showDialog(<LeaveRoom room={room} />)}>{t.leave}</button>}
       </Header>
+      {mentions.length > 0 && (
+        <div class="page inbox stack outside">
+          {mentions.map((mention) => (
+            <OutsideRow key={mention.id} mention={mention} />
+          ))}
+        </div>
+      )}
       {(room || client.connected) && (
         <div class="entrance">
           <Form action={refusal ? t.tryAgain : t.join} onSubmit={join}>

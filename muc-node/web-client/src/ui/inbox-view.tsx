@@ -1,8 +1,10 @@
 // The messages from all rooms that concern the user, and that have not been on the screen.
+import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { href } from "../browser/route";
 import type { Client } from "../state/client";
 import type { Item } from "../state/inbox";
+import type { OutsideMention } from "../state/outside-mentions";
 import type { PrivateChat } from "../state/private-chats";
 import type { Room } from "../state/room";
 import { buildTranscript } from "../state/transcript";
@@ -10,6 +12,7 @@ import { t } from "../text/catalogue";
 import { formatDate, summaryOf } from "../text/format";
 import type { Entry } from "../xmpp/entry";
 import { ignoreFailure } from "../xmpp/link";
+import { ACKNOWLEDGEMENT, AcknowledgeButton } from "./acknowledgement";
 import { Avatar } from "./avatar";
 import { Problem, Shortened } from "./controls";
 import { Header } from "./header";
@@ -30,9 +33,11 @@ interface RowProps {
   count?: number;
   urgent?: boolean;
   onDone: () => unknown;
+  /** A button beside the message. */
+  children?: ComponentChildren;
 }
 
-function Row({ link, entry, at = entry?.at, place, count = 0, urgent, onDone }: RowProps) {
+function Row({ link, entry, at = entry?.at, place, count = 0, urgent, onDone, children }: RowProps) {
   const { client } = useShell();
   const { error, run } = useAction();
   const ref = useRef<HTMLDivElement>(null);
@@ -64,6 +69,7 @@ function Row({ link, entry, at = entry?.at, place, count = 0, urgent, onDone }: 
         </p>
         <Problem error={error} />
       </a>
+      {children}
       {client.connected && <IconButton icon="close" label={t.markRead} onClick={done} />}
     </div>
   );
@@ -81,7 +87,34 @@ function MentionRow({ room, item }: { room: Room; item: Item }) {
       urgent={item.urgent}
       place={room.partner ? undefined : room.name}
       onDone={() => room.inbox.dismiss(item.id)}
-    />
+    >
+      {item.urgent && item.entry && <AcknowledgeButton room={room} message={{ ...item.entry, id: item.id }} />}
+    </Row>
+  );
+}
+
+export function OutsideRow({ mention }: { mention: OutsideMention }) {
+  const { client } = useShell();
+  const { room: jid, id, entry, roomName } = mention;
+  // Only a person in the room can react. The outbox sends the reaction after the join, or shows why it cannot.
+  const acknowledge = () => {
+    client.join({ jid }).catch((error: unknown) => client.report(error, jid));
+    client.rooms.get(jid)?.send({ text: "", reaction: { id, emojis: [ACKNOWLEDGEMENT] } });
+  };
+  return (
+    <Row
+      link={href({ room: jid, message: id })}
+      entry={entry}
+      urgent={entry?.urgent}
+      place={roomName ?? "…"}
+      onDone={() => client.outsideMentions.dismiss(mention)}
+    >
+      {entry?.urgent && client.connected && (
+        <button class="acknowledge primary danger" onClick={acknowledge}>
+          {t.acknowledge}
+        </button>
+      )}
+    </Row>
   );
 }
 
@@ -114,19 +147,26 @@ function PrivateChatRow({ chat }: { chat: PrivateChat }) {
   );
 }
 
-function sectionsOf({ sortedRooms, privateChats }: Client) {
+function sectionsOf({ sortedRooms, privateChats, outsideMentions }: Client) {
   // One row stands for the unread messages of a conversation, unless all of them are urgent.
   const conversations = sortedRooms.filter((room) => room.partner && room.unread.count > room.inbox.urgent.length);
-  const all = sortedRooms
-    .flatMap((room) =>
-      (conversations.includes(room) ? room.inbox.urgent : room.inbox.pending).map((item) => ({ room, item })),
-    )
-    .sort((a, b) => a.item.at - b.item.at)
-    .reverse();
-  const row = ({ room, item }: (typeof all)[number]) => <MentionRow key={room.jid + item.id} room={room} item={item} />;
+  const inside = sortedRooms.flatMap((room) =>
+    (conversations.includes(room) ? room.inbox.urgent : room.inbox.pending).map((item) => ({
+      at: item.at,
+      urgent: item.urgent,
+      row: <MentionRow key={room.jid + item.id} room={room} item={item} />,
+    })),
+  );
+  const outside = outsideMentions.all.map((mention) => ({
+    at: mention.entry?.at ?? 0,
+    urgent: !!mention.entry?.urgent,
+    row: <OutsideRow key={mention.room + mention.id} mention={mention} />,
+  }));
+  const all = [...inside, ...outside].sort((a, b) => a.at - b.at).reverse();
+  const rowsOf = (isUrgent: boolean) => all.filter(({ urgent }) => urgent === isUrgent).map(({ row }) => row);
   const chats = privateChats.all.filter(({ unread }) => unread > 0);
   return [
-    { title: t.urgent, rows: all.filter(({ item }) => item.urgent).map(row) },
+    { title: t.urgent, rows: rowsOf(true) },
     {
       title: t.privateMessages,
       rows: [
@@ -134,7 +174,7 @@ function sectionsOf({ sortedRooms, privateChats }: Client) {
         ...chats.map((chat) => <PrivateChatRow key={chat.room + chat.person} chat={chat} />),
       ],
     },
-    { title: t.mentionsAndReplies, rows: all.filter(({ item }) => !item.urgent).map(row) },
+    { title: t.mentionsAndReplies, rows: rowsOf(false) },
   ].filter(({ rows }) => rows.length > 0);
 }
 
@@ -155,6 +195,7 @@ export function InboxView() {
   const clear = () => {
     ref.current?.focus();
     for (const chat of privateChats.all) privateChats.markRead(chat);
+    for (const mention of client.outsideMentions.all) client.outsideMentions.dismiss(mention);
     return Promise.all(sortedRooms.filter((room) => room.addressed > 0).map((room) => room.clearInbox()));
   };
   const incomplete = sortedRooms.filter((room) => !room.partner && (room.inbox.unlisted > 0 || room.unread.isTooDeep));

@@ -1,11 +1,13 @@
 // One message, with its reactions and the actions on it.
+import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { href } from "../browser/route";
 import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
-import { formatMoment, formatTime, formatTimeOn, summaryOf } from "../text/format";
+import { formatMoment, formatTime, formatTimeOn, spoilerLabel, summaryOf } from "../text/format";
+import { ACTION } from "../text/prose";
 import { ACKNOWLEDGEMENT, Acknowledgements } from "./acknowledgement";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
@@ -25,16 +27,41 @@ const QUICK_REACTIONS = ["👍", "✅", "🎉"];
 /** A correction that stands in for its original lacks that message's id and reactions. */
 const isAcknowledgeable = ({ urgent, stored, kind }: Message) => urgent && stored && kind === "text";
 
-export function MessageText({ message, tabIndex }: { message: Message; tabIndex?: number }) {
-  const { removal, text, nick, mentioned, unstyled } = message;
+interface TextProps {
+  message: Message;
+  room?: Room;
+  tabIndex?: number;
+  /** The files, which a spoiler hides too. */
+  children?: ComponentChildren;
+}
+
+export function MessageText({ message, room, tabIndex, children }: TextProps) {
+  const { removal, text, nick, mentioned, unstyled, spoiler } = message;
   const { name } = useShell().client.directory.person(message.jid, nick);
-  const action = text.startsWith("/me ") && { prefix: `* ${name} `, text: text.slice(4) };
+  const action = text.startsWith(ACTION) && { prefix: `* ${name} `, text: text.slice(ACTION.length) };
   if (removal) return <p class="removed">{removal.moderated ? t.moderated(removal.reason) : t.deleted}</p>;
-  return (
+  const content = (
     <>
-      {text && <StyledText text={text} {...action} mentions={mentioned} unstyled={unstyled} tabIndex={tabIndex} />}
+      {text && (
+        <StyledText
+          text={text}
+          {...action}
+          mentions={mentioned}
+          siteOf={(mention) => room?.siteOfNamesake(mention)}
+          unstyled={unstyled}
+          tabIndex={tabIndex}
+        />
+      )}
       {(message.versions.length > 1 || message.kind === "correction") && <small>{t.edited}</small>}
+      {children}
     </>
+  );
+  if (spoiler === undefined) return content;
+  return (
+    <details class="spoiler">
+      <summary tabIndex={tabIndex}>{spoilerLabel(spoiler)}</summary>
+      {content}
+    </details>
   );
 }
 
@@ -185,10 +212,11 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
           <span class="grow">{original ? summaryOf(original) || t.deleted : t.earlierMessage}</span>
         </a>
       )}
-      <MessageText message={message} tabIndex={tabIndex} />
-      {message.files?.map((file) => (
-        <FileCard key={file.id} room={room} file={file} tabIndex={tabIndex} />
-      ))}
+      <MessageText message={message} room={room} tabIndex={tabIndex}>
+        {message.files?.map((file) => (
+          <FileCard key={file.id} room={room} file={file} tabIndex={tabIndex} />
+        ))}
+      </MessageText>
       {room.isOwn(message) && <DeliveryMark room={room} message={message} tabIndex={tabIndex} />}
       {isAcknowledgeable(message) && <Acknowledgements room={room} message={message} tabIndex={tabIndex} />}
       <Reactions room={room} message={message} tabIndex={tabIndex} />

@@ -1,9 +1,11 @@
 // A notice of the room, or a change of topic: one line, with details on request.
 import { labelOf } from "../state/people";
+import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { formatMoment, formatTime } from "../text/format";
 import { wordNotice } from "../text/notices";
+import { Invite } from "./dialogs/invite";
 import { useShell } from "./hooks";
 import { Icon } from "./icon";
 import { StyledLine } from "./styled";
@@ -12,8 +14,9 @@ const GOOD_NEWS = ["restored", "reattached", "recovered", "standby", "late", "pu
 /** The notices whose first fact decides whether they are good news. */
 const MIXED_NEWS = ["sites", "unheard"];
 
-export function Notice({ message }: { message: Message }) {
-  const { directory } = useShell().client;
+export function Notice({ room, message }: { room: Room; message: Message }) {
+  const { client, showDialog } = useShell();
+  const { directory } = client;
   const { kind, jid, nick, text, notice = "", writtenAt } = message;
   const at = writtenAt ?? message.at;
   const { headline, details } =
@@ -26,6 +29,9 @@ export function Notice({ message }: { message: Message }) {
     <>
       <Icon name={isGood ? "check" : "info"} />
       <StyledLine text={headline} tabIndex={-1} /> <time title={formatMoment(at)}>{formatTime(at)}</time>
+      {notice === "outsiders" && room.mayInvite && (
+        <button onClick={() => showDialog(<Invite room={room} name={message.facts?.[0]?.user} />)}>{t.invite}</button>
+      )}
     </>
   );
   if (details.length === 0) return <p {...attributes}>{line}</p>;

@@ -1,6 +1,6 @@
 // The private messages with one occupant.
 import { useLayoutEffect, useRef } from "preact/hooks";
-import { hasAttention } from "../browser/notifications";
+import { hasAttention } from "../browser/attention";
 import { navigate } from "../browser/route";
 import { type PrivateChat, recipientOf } from "../state/private-chats";
 import type { Room } from "../state/room";

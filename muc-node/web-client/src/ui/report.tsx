@@ -1,6 +1,6 @@
 // The outcome of an action, shown in the place where the user took it.
 import { useEffect } from "preact/hooks";
-import { hasAttention } from "../browser/notifications";
+import { hasAttention } from "../browser/attention";
 import { t } from "../text/catalogue";
 import { describe } from "../text/format";
 import { Failure } from "../xmpp/link";

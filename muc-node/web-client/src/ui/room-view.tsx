@@ -43,6 +43,9 @@ function Facts({ room }: { room: Room }) {
     const timer = setTimeout(() => void room.refreshSites(), HUB_RESPONSE_MS);
     return () => clearTimeout(timer);
   }, [room, mayHaveMoreSites, isConnecting]);
+  const exceptions = room.info
+    ? [room.info.membersOnly && t.private, !room.occupancy.archived && t.notArchived].filter(Boolean)
+    : [];
   return (
     <p class="facts">
       {sites.length > 0 && <span title={t.sharedHint}>{t.sharedWith}</span>}
@@ -51,11 +54,7 @@ function Facts({ room }: { room: Room }) {
       ))}
       {sites.length > MAX_HEADER_SITES && <span>{t.andMore(sites.length - MAX_HEADER_SITES)}</span>}
       {mayHaveMoreSites && <span>{t.possiblyMoreSites}</span>}
-      {room.info && (
-        <span class="access">
-          {room.info.membersOnly ? t.private : t.public} · {room.occupancy.archived ? t.archived : t.notArchived}
-        </span>
-      )}
+      {exceptions.length > 0 && <span class="access">{exceptions.join(" · ")}</span>}
     </p>
   );
 }

@@ -1,6 +1,6 @@
 // Ties a transcript's scroll position to the history's window and to the read position.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { hasAttention } from "../browser/notifications";
+import { hasAttention } from "../browser/attention";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { ignoreFailure } from "../xmpp/link";

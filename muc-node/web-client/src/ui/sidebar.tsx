@@ -5,7 +5,7 @@ import type { Invitation } from "../state/invitations";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Failure } from "../xmpp/link";
-import { domain } from "../xmpp/stanza";
+import { domain, withoutOverrides } from "../xmpp/stanza";
 import { Avatar } from "./avatar";
 import { CreateRoom } from "./dialogs/create-room";
 import { NewConversation } from "./dialogs/new-conversation";
@@ -161,7 +161,7 @@ export function Sidebar({ route }: { route: Route }) {
         <a class="row" href="/account">
           <Avatar name={account.nick} seed={account.jid} jid={account.jid} hash={avatar} />
           <span class="grow">
-            <bdi>{account.nick}</bdi>
+            <bdi>{withoutOverrides(account.name ?? account.nick)}</bdi>
             {client.preferences.dnd ? (
               <small class="dnd">{t.availabilities.get("dnd")}</small>
             ) : (

@@ -14,16 +14,23 @@ interface Rendering {
   /** The words of a search. */
   search?: string;
   split?: ReturnType<typeof mentionSplitter>;
+  /** The tag that follows a mention. */
+  siteOf?: (mention: Mention) => string | undefined;
   /** That of the links. */
   tabIndex?: number;
 }
 
-export function emphasise(text: string, { search, split }: Rendering) {
+export function emphasise(text: string, { search, split, siteOf }: Rendering) {
   if (search) return splitMatches(text, search).map((part, index) => (index % 2 === 0 ? part : <mark>{part}</mark>));
   if (!split) return [text];
   return split(text).map(({ text: part, mention }) =>
     mention ? (
-      <b class="named" dir="auto" title={mention.jid || undefined}>
+      <b
+        class="named"
+        dir="auto"
+        title={mention.jid || undefined}
+        data-site={mention.name.endsWith(part) ? siteOf?.(mention) : undefined}
+      >
         {part}
       </b>
     ) : (
@@ -72,16 +79,19 @@ interface Props extends Omit<Rendering, "split"> {
   prefix?: string;
 }
 
-export function StyledText({ text, unstyled, prefix, search, mentions, tabIndex }: Props) {
+export function StyledText({ text, unstyled, prefix, search, mentions, siteOf, tabIndex }: Props) {
   const shortCodes = useShortCodes(useMemo(() => !unstyled && mayHaveShortCode(text), [text, unstyled]));
+  // The caller's function is new in each render, but its results rarely change.
+  const sites = mentions?.map((mention) => siteOf?.(mention) ?? "").join("\n");
   return useMemo(() => {
+    const tagOf = (mention: Mention) => sites?.split("\n")[mentions?.indexOf(mention) ?? 0] || undefined;
     const blocks = parseStyling(withoutOverrides(text), { unstyled, shortCodes });
     const [first] = blocks;
     if (prefix && typeof first === "object" && first.tag === "p") first.children.unshift(prefix);
     else if (prefix) blocks.unshift({ tag: "p", children: [prefix] });
     const split = mentions?.length ? mentionSplitter((prefix ?? "") + text, mentions) : undefined;
-    return <div class="text">{blocks.map((block) => toNode(block, { search, split, tabIndex }))}</div>;
-  }, [text, unstyled, prefix, shortCodes, search, mentions, tabIndex]);
+    return <div class="text">{blocks.map((block) => toNode(block, { search, split, siteOf: tagOf, tabIndex }))}</div>;
+  }, [text, unstyled, prefix, shortCodes, search, mentions, sites, tabIndex]);
 }
 
 export function StyledLine({ text, tabIndex }: { text: string; tabIndex?: number }) {

@@ -114,7 +114,7 @@ export function Transcript({
               </p>
             )}
             {message.kind === "notice" || message.kind === "topic" ? (
-              <Notice message={message} />
+              <Notice room={room} message={message} />
             ) : (
               <RoomMessage
                 room={room}

@@ -65,6 +65,8 @@ export interface Entry {
   urgent?: true;
   /** The sender has turned styling off (XEP-0393). */
   unstyled?: true;
+  /** The hint of a message whose text and files are hidden until the reader asks for them (XEP-0382). It may be empty. */
+  spoiler?: string;
   emojis?: string[];
   notice?: string;
   /** The domain of the site that a notice concerns. */
@@ -140,6 +142,7 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
     mentioned: message.getChildren("mention", ns.NOTICE).map((mention) => parseMention(mention, text, files)),
     ...(isUrgent(message) && { urgent: true }),
     ...(message.getChild("unstyled", ns.STYLING) && { unstyled: true }),
+    ...(message.getChild("spoiler", ns.SPOILER) && { spoiler: childText(message, "spoiler").trim() }),
     ...content,
     ...splitCaption(content.text, files),
   };

@@ -42,8 +42,13 @@ pub struct Slot {
 impl DirectClient {
     /// Asks for a slot. `name` is not escaped. The error of a refusal contains the stanza.
     pub async fn request_slot(&mut self, name: &str, size: usize) -> Result<Slot> {
+        self.request_slot_with(&format!("filename='{name}' size='{size}'")).await
+    }
+
+    /// Requests a slot with the given attributes.
+    pub async fn request_slot_with(&mut self, attributes: &str) -> Result<Slot> {
         let service = format!("upload.{}", self.bare().rsplit('@').next().unwrap_or_default());
-        let request = format!("<request xmlns='{}' filename='{name}' size='{size}'/>", ns::HTTP_UPLOAD);
+        let request = format!("<request xmlns='{}' {attributes}/>", ns::HTTP_UPLOAD);
         let response = self.iq("get", Some(&service), &request).await?;
         let url = |name| {
             let slot = response.get_child("slot", ns::HTTP_UPLOAD);

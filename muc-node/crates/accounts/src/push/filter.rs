@@ -18,6 +18,7 @@ use warren_store::accounts::{ItemRow, Snapshot};
 use super::choices::Choices;
 use super::seen::LoggedMessage;
 use super::targets;
+use crate::data::{declared_bookmarks, omitted_bookmarks};
 use crate::inbox::{archive_ref, find_message};
 use crate::{Result, address, check_active, is_admin, name_of};
 
@@ -45,9 +46,11 @@ pub(super) fn select(
     if let Some(id) = notification.id.as_deref() {
         let keys = Keys::new(&room.secret, &notification.room);
         let Some(entry) = find_message(db, room.id, &archive_ref(&keys, id))? else { return Ok(Vec::new()) };
-        let message = LoggedMessage { room: room.id, keys: &keys, id, seq: entry.seq };
-        let positions = audience.items(db, Collection::Displayed, &notification.room)?;
-        audience.remove(message.seen_by(db, positions)?);
+        if !notification.names_recipient || notification.attempt == 1 {
+            let message = LoggedMessage { room: room.id, keys: &keys, id, seq: entry.seq };
+            let positions = audience.items(db, Collection::Displayed, &notification.room)?;
+            audience.remove(message.seen_by(db, positions)?);
+        }
         sources.extend(entry.jid.map(jid::Jid::into_bare));
     }
     for source in &sources {
@@ -63,6 +66,7 @@ pub(super) fn select(
         required = Affiliation::Member;
     }
     audience.apply_choices(db, notification)?;
+    audience.apply_bookmark_limit(db, &notification.room, settings)?;
     audience.keep_admitted(db, room.id, required, settings)?;
 
     targets.retain(|(name, _)| audience.0.contains_key(name));
@@ -103,6 +107,24 @@ impl Audience {
         let names: Vec<String> = hidden.into_iter().map(|item| item.account).collect();
         let added = db.item_of_each(&names, Collection::Bookmark.name(), notification.room.as_str())?;
         self.remove(names.into_iter().filter(|name| added.iter().all(|item| item.account != *name)));
+        Ok(())
+    }
+
+    /// Removes the accounts whose room list had no space for the room.
+    fn apply_bookmark_limit(&mut self, db: &mut Snapshot<'_>, room: &BareJid, settings: &ClientSettings) -> Result<()> {
+        let mut names = self.names();
+        names.retain(|name| self.0.get(name) == Some(&Reason::Bookmarked));
+        if names.is_empty() || !omitted_bookmarks(&db.bookmarked_rooms()?).any(|omitted| omitted == room) {
+            return Ok(());
+        }
+        let added = db.item_of_each(&names, Collection::Bookmark.name(), room.as_str())?;
+        for row in db.accounts_named(&names)? {
+            if added.iter().all(|item| item.account != row.name)
+                && declared_bookmarks(db, &row, settings)?.iter().all(|(listed, _)| listed != room)
+            {
+                self.0.remove(&row.name);
+            }
+        }
         Ok(())
     }
 

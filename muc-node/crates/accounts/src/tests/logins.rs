@@ -285,7 +285,8 @@ async fn rejected_or_lapsed_account_is_suspended_until_its_next_login() {
 async fn guest_link_admits_its_number_of_guests_to_one_room_until_it_is_revoked() {
     let site = Site::new();
     let (node, room) = (site.node(), BareJid::new(ROOM).unwrap());
-    let (link, url) = node.accounts.create_guest_link(room.clone(), HOUR, 1).await.unwrap();
+    let (link, url) =
+        node.accounts.create_guest_link(room.clone(), LinkTerms { lifetime: HOUR, creator: None }, 1).await.unwrap();
     let token = url.expose().strip_prefix("https://chat.example.org/invite/").unwrap();
     let (guest, password) = node.accounts.redeem_guest_link(token, Some("Visitor")).await.unwrap();
     assert_eq!(node.members(&Group::GuestsOf(ROOM_ID)), [&*guest.name]);
@@ -305,7 +306,11 @@ async fn session_of_a_member_or_an_invited_guest_ends_after_its_lifetime() {
     let node = site.node();
     let ann = node.accounts.oidc_login(oidc("1", "ann")).await.unwrap();
     let session = node.accounts.create_session(&ann, "Firefox", Duration::ZERO).await.unwrap();
-    let (_, url) = node.accounts.create_guest_link(ROOM.parse().unwrap(), HOUR, 1).await.unwrap();
+    let (_, url) = node
+        .accounts
+        .create_guest_link(ROOM.parse().unwrap(), LinkTerms { lifetime: HOUR, creator: None }, 1)
+        .await
+        .unwrap();
     let guest = node.accounts.redeem_guest_link(url.expose().rsplit('/').next().unwrap(), None).await.unwrap();
     for (account, token) in [(ann, session), guest] {
         assert_eq!(node.accounts.session(token.expose()).await, Ok(None));
@@ -318,7 +323,8 @@ async fn session_of_a_member_or_an_invited_guest_ends_after_its_lifetime() {
 async fn guest_link_expires_and_is_stored_only_as_a_hash() {
     let site = Site::new();
     let (node, lifetime) = (site.node(), Duration::from_millis(1));
-    let (_, url) = node.accounts.create_guest_link(ROOM.parse().unwrap(), lifetime, 1).await.unwrap();
+    let (_, url) =
+        node.accounts.create_guest_link(ROOM.parse().unwrap(), LinkTerms { lifetime, creator: None }, 1).await.unwrap();
     let token = url.expose().rsplit('/').next().unwrap();
     tokio::time::sleep(10 * lifetime).await;
     assert!(matches!(node.accounts.redeem_guest_link(token, None).await, Err(Error::Expired(_))));

@@ -29,6 +29,8 @@ fn notification() -> Notification {
         text: "Brake failed".to_owned(),
         is_private: false,
         is_urgent: false,
+        names_recipient: false,
+        sender: None,
         attempt: 1,
         count: 1,
     }
@@ -113,7 +115,8 @@ async fn seen_message_is_not_pushed() {
         ))
         .await;
         let repeat = Notification { attempt: 2, ..urgent() };
-        assert_eq!(node.notifies(repeat, Reason::Personal).await, !is_seen, "{position} {inbox}");
+        assert_eq!(node.notifies(repeat.clone(), Reason::Personal).await, !is_seen, "{position} {inbox}");
+        assert!(node.notifies(Notification { names_recipient: true, ..repeat }, Reason::Personal).await);
     }
     node.accounts.notify(PushRequest {
         notification: urgent().into(),
@@ -172,6 +175,22 @@ async fn room_that_the_user_has_removed_from_the_list_notifies_only_of_mentions(
         assert_eq!(node.notifies(urgent(), Reason::Everyone).await, is_listed);
         assert!(node.notifies(urgent(), Reason::Personal).await);
     }
+}
+
+#[tokio::test]
+async fn room_beyond_the_limit_of_the_room_list_pages_only_those_who_have_it() {
+    let (site, node) = subscribed_site().await;
+    let address = |id| format!("r{id}@rooms.example.org");
+    let last = MAX_BOOKMARKS_BY_USERS as u64 + 2;
+    for id in 2..=last {
+        site.create_room(id, &address(id));
+        let body = format!("user:{} Title", warren_model::BookmarkFor::Everybody.as_str()).into_bytes();
+        site.commit(rows::work(id, vec![Row::Record(warren_model::RecordRow { key: "bookmark".into(), body })]));
+    }
+    let page = |id| Notification { room: address(id).parse().unwrap(), id: None, ..urgent() };
+    assert!(node.notifies(page(last - 1), Reason::Bookmarked).await);
+    assert!(!node.notifies(page(last), Reason::Bookmarked).await);
+    assert!(node.notifies(page(last), Reason::Everyone).await);
 }
 
 #[tokio::test]

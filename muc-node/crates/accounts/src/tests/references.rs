@@ -39,7 +39,11 @@ impl Site {
 impl Node {
     /// Creates a link for [`ROOM`] and one guest. Returns the link's id and token, and the guest's name and password.
     pub(super) async fn admit_guest(&self) -> (u64, String, String, Token) {
-        let (link, url) = self.accounts.create_guest_link(ROOM.parse().unwrap(), HOUR, 9).await.unwrap();
+        let (link, url) = self
+            .accounts
+            .create_guest_link(ROOM.parse().unwrap(), LinkTerms { lifetime: HOUR, creator: None }, 9)
+            .await
+            .unwrap();
         let token = url.expose().rsplit('/').next().unwrap();
         let (guest, password) = self.accounts.redeem_guest_link(token, None).await.unwrap();
         (link.id, token.to_owned(), guest.name, password)

@@ -70,7 +70,7 @@ fn read(path: &Path) -> anyhow::Result<String> {
     let mut bytes = Vec::new();
     let read = File::open(path).and_then(|file| file.take(MAX_FILE_BYTES).read_to_end(&mut bytes));
     read.with_context(|| format!("cannot read {}", path.display()))?;
-    Ok(String::from_utf8_lossy(&bytes).into_owned())
+    Ok(Identity::file_text(&bytes).into_owned())
 }
 
 /// Writes a private file atomically. A replaced file keeps its owner and group, because a node may have to read it.

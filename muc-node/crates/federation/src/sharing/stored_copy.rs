@@ -16,3 +16,8 @@ pub fn record_key(room: &BareJid) -> Box<str> {
 pub fn is_copy(record: RecordRow) -> bool {
     Shares::from_records(&[record]).is_copy()
 }
+
+/// Whether the room with this record is the copy of a room that another site's user has shared by invitation.
+pub fn is_invited_copy(record: RecordRow) -> bool {
+    Shares::from_records(&[record]).is_invited_copy()
+}

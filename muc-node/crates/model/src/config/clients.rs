@@ -307,6 +307,15 @@ pub struct Webhook {
     pub urgent: Option<UrgentPosts>,
 }
 
+/// A webhook that an administrator has created, and that no FederatedRoom declares. Its room stores it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CreatedWebhook {
+    /// Its settings.
+    pub webhook: Webhook,
+    /// When it was created.
+    pub created_at: UnixMs,
+}
+
 /// Redacts the token's hash.
 impl fmt::Debug for Webhook {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -15,6 +15,9 @@ pub struct NotificationsConfig {
     pub web_push: bool,
     /// The origins of the Web Push services that are allowed in addition to those of the browser vendors.
     pub push_origins: BTreeSet<String>,
+    /// The `mailto:` or `https:` URL at which a Web Push service can reach the site's operator.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub contact: Option<String>,
     /// The CA certificates (PEM) that verify `ntfy` and `push_origins`. `None` means the system's CAs.
     pub ca: Option<String>,
     /// The ntfy server, if users may subscribe to one.

@@ -61,6 +61,8 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
         | RoomCommand::Erase(_)
         | RoomCommand::FetchFile(_)
         | RoomCommand::Audit(_)
+        | RoomCommand::AddWebhook(..)
+        | RoomCommand::RevokeWebhook(_)
         | RoomCommand::Delivery(_) => Ok(()),
     }
 }

@@ -34,6 +34,8 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
         RoomCommand::FetchFile(id) => Response::Done(room.federation().files().fetch_file(*id)?),
         RoomCommand::Audit(domain) => Response::Done(room.federation().recovery().audit_now(domain)),
         RoomCommand::Erase(step) => erase::run(room, step)?,
+        RoomCommand::AddWebhook(name, webhook) => Response::Done(webhook::add(room, name, webhook)?),
+        RoomCommand::RevokeWebhook(name) => Response::Done(webhook::revoke(room, name)?),
         RoomCommand::Post(post) => Response::Posted(webhook::post(room, post)?),
     };
     if room.occupants.session_count() < sessions_before && !room.lifecycle.is_closed() {

@@ -10,8 +10,8 @@ use warren_xmpp::{Condition, Content, ErrorType, Head, MessageType, Stanza, ns};
 
 use super::acknowledgement::needs_no_voice;
 use super::{
-    Feature, Incoming, create, is_reserved_element, is_transient_message, mention_all, push, repeats, retract, subject,
-    transient, urgent,
+    Feature, Incoming, create, is_reserved_element, is_transient_message, mention_all, outsiders, push, repeats,
+    retract, subject, transient, urgent,
 };
 use crate::attachment;
 use crate::federation::sequence::advanced_subject_time;
@@ -86,6 +86,7 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
     let known = Precomputed { digest, ..Precomputed::default() };
     let logged = log_local_message(room, (head, &content), &incoming.from, &nick, kind, known);
     publish(room, &logged, &content);
+    outsiders::send_hint(room, &incoming.from, &logged, &content);
 }
 
 /// The properties of a message that are known before it is logged. The room computes the others.

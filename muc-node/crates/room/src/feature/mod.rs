@@ -36,6 +36,7 @@ pub(crate) mod moderate;
 pub(crate) mod nick;
 pub(crate) mod notify;
 mod notify_preference;
+mod outsiders;
 pub(crate) mod pending_joins;
 mod people;
 mod ping;

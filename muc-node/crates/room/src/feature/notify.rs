@@ -15,13 +15,13 @@ use warren_model::{Affiliation, AffiliationRow, Notify, Now};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template, ns};
 
 use super::pending_joins::PendingJoins;
-use super::{activity, archive, members, urgent};
+use super::{activity, archive, members, outsiders, urgent};
 use crate::federation::{FederationState, Topology};
 use crate::io::Effect;
 use crate::payload::{Mention, Message, Payload};
 use crate::render::DELAY_THRESHOLD;
 use crate::state::{Affiliations, DecodedRow, Occupants, Outbox, RoomInfo, RoomView};
-use crate::{attachment, mention};
+use crate::{attachment, body};
 
 pub(crate) use late::send_late_mentions;
 
@@ -66,7 +66,7 @@ impl Notifier {
     ) {
         let Payload::Message(message) = &logged.payload else { return };
         let mentioned: BTreeSet<_> =
-            message.mentions.iter().flatten().filter_map(|it| user_to_notify(view, it)).collect();
+            message.mentions.iter().flatten().filter_map(|it| user_to_notify(view, logged, it)).collect();
         let subscribers = view.affiliations.mentions().subscribers();
         let is_urgent = urgent::is_page(logged, content);
         let is_for_everyone = is_urgent || message.mentions.iter().flatten().any(|it| it.all && !it.repeated);
@@ -74,7 +74,7 @@ impl Notifier {
             return;
         }
         let linked = attachment::with_local_links(view.info.site(), &message.content, &message.files);
-        let Some(body) = &mention::text_of(linked.as_ref().unwrap_or(content)) else { return };
+        let Some(body) = &body::visible(linked.as_ref().unwrap_or(content)) else { return };
 
         let is_absent_reader = |user: &&BareJid| {
             is_absent_reader(view, federation, pending_joins, user)
@@ -215,14 +215,26 @@ pub(super) fn is_present(occupants: &Occupants, pending_joins: &PendingJoins, ac
 }
 
 /// The mentioned user, if this room is responsible for the notification and the user accepts it.
-fn user_to_notify<'a>(view: RoomView<'a>, mention: &Mention) -> Option<&'a BareJid> {
-    let row = view.affiliations.get(mention.user.as_ref()?)?;
+fn user_to_notify<'a>(view: RoomView<'_>, logged: &DecodedRow, mention: &'a Mention) -> Option<&'a BareJid> {
+    let user = mention.user.as_ref().filter(|_| !mention.repeated)?;
+    if logged.row.jid.as_ref().is_some_and(|author| !urgent::is_guest_of_any_site(author))
+        && accepts_any_mention(view, user)
+    {
+        return Some(user);
+    }
+    let row = view.affiliations.get(user)?;
     // Every site has the same mentions, and an offered room also has the same members on every site.
     let is_copy = view.info.shares().source().is_some();
     let is_notified_elsewhere = row.nick.is_none()
         && row.last_nick.is_none()
         && peers_for_user(view.info.policy(), &row.jid).any(|peer| !mention.by_address || is_copy || peer.offers_rooms);
-    (!mention.repeated && !is_notified_elsewhere && accepts_notifications(view.info, row)).then_some(&row.jid)
+    (!is_notified_elsewhere && accepts_notifications(view.info, row)).then_some(user)
+}
+
+/// Whether a mention notifies the user even without an entry in the affiliation list.
+fn accepts_any_mention(view: RoomView<'_>, user: &BareJid) -> bool {
+    outsiders::are_reachable(view.info, user)
+        && view.affiliations.get(user).is_none_or(|row| row.notify != Notify::Nothing)
 }
 
 /// Whether the user of this affiliation entry receives notifications while absent. In a user-created room, the user

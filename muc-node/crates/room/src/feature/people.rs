@@ -13,6 +13,7 @@ use warren_xmpp::{ChildRef, Condition, El, ErrorType, IqType, Kind, StanzaError,
 
 use super::{Feature, Incoming};
 use crate::room::Room;
+use crate::search::fold_name;
 use crate::state::{Occupant, RoomInfo};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
@@ -43,7 +44,10 @@ impl Request {
 
     fn matches(&self, site: &str, nick: &str) -> bool {
         self.site.as_ref().is_none_or(|wanted| wanted == site)
-            && self.search.as_ref().is_none_or(|text| nick.to_lowercase().contains(text))
+            && self.search.as_ref().is_none_or(|text| match fold_name(text) {
+                folded if folded.is_empty() => nick.contains(text),
+                folded => fold_name(nick).contains(&folded),
+            })
     }
 }
 

@@ -4,6 +4,7 @@
 
 mod audience;
 mod backlog;
+mod paging;
 mod render;
 mod tracked;
 mod urgent;
@@ -129,7 +130,10 @@ pub(super) fn on_message(room: &mut Room, logged: &DecodedRow, content: &Content
     let mut recipients = BTreeMap::new();
     for audience in &live {
         let users = readers.among(audience).into_iter().filter(|user| readers.accepts(user, logged));
-        recipients.extend(users.map(|user| (user, audience.reason())));
+        for user in users {
+            let reason = readers.reason(audience, &user);
+            recipients.insert(user, reason);
+        }
     }
     state.room_limiter.charge(recipients.len(), room_rate(view), view.now.mono);
     request(view, [notification], recipients.into_iter().collect(), outbox);

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use unicode_normalization::UnicodeNormalization;
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{ArchiveRef, LogKind, LogRow, Query, QueryResult, Seq, UnixMs};
 use warren_xmpp::form::is_true;
@@ -16,11 +17,11 @@ use warren_xmpp::{ChildRef, Content, El, ns};
 
 use self::inbox::Inbox;
 use super::{acknowledgement, urgent};
+use crate::body::{self, is_word_character};
 use crate::federation::FederationState;
 use crate::mention;
 use crate::payload::{Message, Payload};
-use crate::search::continues_word;
-use crate::state::{RoomInfo, RoomView, mention_key};
+use crate::state::{RoomInfo, RoomView};
 
 const PAGE_ROWS: usize = 250;
 /// A count ends when it has read this many messages, [`MAX_SCANNED_BYTES`] or [`MAX_PAGES`].
@@ -40,8 +41,8 @@ const MAX_REMOVED_IDS: usize = 50;
 struct Reader {
     account: BareJid,
     nick: Option<Box<str>>,
-    /// The [`mention_key`] of each highlight word.
-    words: Vec<Box<str>>,
+    /// The highlight words, after [`fold`].
+    words: Vec<String>,
 }
 
 impl Reader {
@@ -49,7 +50,7 @@ impl Reader {
         if self.words.is_empty() {
             return false;
         }
-        let text = mention_key(body);
+        let text = fold(&mention::without_links(body));
         self.words.iter().any(|phrase| contains_phrase(&text, phrase))
     }
 }
@@ -70,9 +71,17 @@ fn version_key(row: &LogRow, id: &str) -> (Option<BareJid>, String) {
     (row.jid.as_ref().map(Jid::to_bare), id.to_owned())
 }
 
+/// The form in which highlight words are compared, here and in the web client (`text/words.ts`).
+fn fold(text: &str) -> String {
+    let lower = text.nfkc().collect::<String>().to_lowercase();
+    let unified = lower.replace('ß', "ss").replace('ς', "σ").replace('ı', "i").replace("i\u{307}", "i");
+    unified.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// Whether `phrase` occurs in `text` as whole words.
 fn contains_phrase(text: &str, phrase: &str) -> bool {
-    let is_boundary = |at: usize| !text[..at].ends_with(continues_word) || !text[at..].starts_with(continues_word);
+    let is_boundary =
+        |at: usize| !text[..at].ends_with(is_word_character) || !text[at..].starts_with(is_word_character);
     !phrase.is_empty() && text.match_indices(phrase).any(|(at, _)| is_boundary(at) && is_boundary(at + phrase.len()))
 }
 
@@ -112,7 +121,7 @@ impl UnreadCount {
     ) -> Result<(Self, Query), String> {
         let children = request.children();
         let words = children.iter().filter(|child| child.is("word", ns::WARREN_UNREAD));
-        let words: Vec<_> = words.map(|word| mention_key(&word.text())).collect();
+        let words: Vec<_> = words.map(|word| fold(&word.text())).collect();
         if words.len() > MAX_WORDS {
             return Err(format!("a request may have at most {MAX_WORDS} highlight words"));
         }
@@ -255,7 +264,7 @@ impl UnreadCount {
     /// Counts a message once. If its original has been read, it counts only if a correction has added a mention.
     fn count(&mut self, row: &LogRow, message: &Message, view: RoomView<'_>) {
         let Some(content) = Content::from_canonical(&message.content) else { return };
-        let Some(body) = mention::text_of(&content) else { return };
+        let Some(body) = body::prose(&content) else { return };
         let reader = &self.reader;
         let mentions = mention::for_reader(view, row, message, &reader.account, reader.nick.as_deref());
         let own = mentions.iter().find(|mention| mention.is_of(&reader.account));

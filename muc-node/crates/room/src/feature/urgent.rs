@@ -14,6 +14,7 @@ use warren_xmpp::form::is_true;
 use warren_xmpp::{ChildRef, Content, El, ns};
 
 use super::settings::{ControlledBy, Kind, Setting, flag};
+use crate::body;
 use crate::notice::{self, NoticeKind};
 use crate::room::Room;
 use crate::state::DecodedRow;
@@ -144,7 +145,7 @@ pub(super) fn violated_rule(room: &Room, sender: &Jid, role: Role) -> Option<&'s
 
 fn has_prefix(content: &Content) -> bool {
     let Some(body) = content.find("body", ns::CLIENT) else { return false };
-    let text = body.text();
+    let text = body::without_fallback(body.text(), content);
     let Some((start, rest)) = text.trim_start().split_at_checked(PREFIX.len()) else { return false };
     start.eq_ignore_ascii_case(PREFIX) && !rest.starts_with(char::is_alphanumeric)
 }

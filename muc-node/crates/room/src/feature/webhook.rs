@@ -2,20 +2,28 @@
 //!
 //! A webhook is never an occupant, so a post causes no presence. Its nick is reserved, and its messages are logged
 //! under an address in the users' domain, for which this site vouches to its peers.
+//!
+//! A FederatedRoom declares a webhook, or an administrator creates it. The room stores a created one, so it ends with the
+//! room and never posts to a later room at the same address.
 
-use jid::Jid;
-use warren_model::LogKind;
+use jid::{Jid, ResourcePart};
+use warren_model::conversation::is_conversation;
+use warren_model::{CreatedWebhook, LogKind, RecordRow, Row, Webhook};
 use warren_xmpp::{Content, El, Head, MessageType, Stanza};
 
 use super::{message, nick, urgent};
-use crate::command::{Error, Post, PostOutcome};
-use crate::confusables::skeletons;
+use crate::command::{Error, Impact, Post, PostOutcome};
+use crate::confusables::{is_visible, skeletons};
 use crate::payload::Payload;
 use crate::room::Room;
 use crate::state::{Nick, Occupants, RoomInfo};
 
 /// The start of a webhook's localpart. No account's name contains `#`.
 const LOCALPART_PREFIX: &str = "webhook#";
+const MAX_CREATED_WEBHOOKS: usize = 32;
+/// These two limits are those of a declared webhook.
+const MAX_NAME_BYTES: usize = 63;
+const MAX_NICK_CHARS: usize = 64;
 
 /// Whether `user` is a webhook of this site or of a peer. A user of another server can have such an address too, but
 /// must be an occupant to speak.
@@ -27,20 +35,77 @@ pub(crate) fn is_webhook(occupants: &Occupants, user: &Jid) -> bool {
 /// Whether `author` is one of the room's webhooks, and some of its posts are urgent.
 pub(super) fn may_post_urgently(info: &RoomInfo, author: &Jid) -> bool {
     let name = author.node().and_then(|localpart| localpart.as_str().strip_prefix(LOCALPART_PREFIX));
-    name.and_then(|name| info.config().clients.webhooks.get(name)).is_some_and(|webhook| webhook.urgent.is_some())
+    name.and_then(|name| info.webhook(name)).is_some_and(|webhook| webhook.urgent.is_some())
 }
 
 /// Whether `nick` is, or looks like, the nick of one of the room's webhooks.
 pub(crate) fn reserves_nick(info: &RoomInfo, nick: &str) -> bool {
-    info.config().clients.webhooks.values().any(|webhook| {
+    info.webhooks().any(|webhook| {
         let reserved = skeletons(&webhook.nick);
         skeletons(nick).iter().any(|skeleton| reserved.contains(skeleton))
     })
 }
 
+pub(super) fn add(room: &mut Room, name: &str, webhook: &Webhook) -> Result<Impact, Error> {
+    let is_name = (1..=MAX_NAME_BYTES).contains(&name.len())
+        && name.trim_matches('-') == name
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+    let nick = ResourcePart::new(&webhook.nick).map(|nick| nick.as_str().trim().to_owned()).unwrap_or_default();
+    let address = room.info.jid().clone();
+    let is_full = room.info.created_webhooks_mut().len() >= MAX_CREATED_WEBHOOKS;
+    let refusal = match room.info.webhook(name) {
+        // A node repeats a command if the room's owner dies before it responds.
+        Some(known) if known.token_sha256 == webhook.token_sha256 => return Ok(Impact::on_room(true, 0)),
+        _ if is_conversation(&address) || room.info.shares().is_invited_copy() => {
+            format!("this site's administrators do not manage {address}: choose another room")
+        }
+        Some(_) => format!("{address} already has the webhook {name}: choose another name"),
+        None if room.info.site().has_older_nodes => {
+            "the site is being upgraded: try again when that has finished".to_owned()
+        }
+        None if !is_name => format!("write a name of 1 to {MAX_NAME_BYTES} lower-case letters, digits and hyphens"),
+        None if !is_visible(&nick) || nick.chars().count() > MAX_NICK_CHARS => {
+            format!("write a sender's name of 1 to {MAX_NICK_CHARS} characters, in one writing direction")
+        }
+        None if is_full => {
+            format!("{address} has {MAX_CREATED_WEBHOOKS} webhooks: revoke one first")
+        }
+        None => {
+            let webhook = Webhook { nick: nick.into(), ..webhook.clone() };
+            let created = CreatedWebhook { webhook, created_at: room.outbox.now().wall };
+            room.info.created_webhooks_mut().insert(name.into(), created);
+            return Ok(store(room));
+        }
+    };
+    Err(Error::Invalid(refusal))
+}
+
+pub(super) fn revoke(room: &mut Room, name: &str) -> Result<Impact, Error> {
+    if room.info.created_webhooks_mut().remove(name).is_some() {
+        return Ok(store(room));
+    }
+    let address = room.info.jid();
+    Err(match room.info.webhook(name) {
+        Some(_) => {
+            Error::Invalid(format!("the configuration declares {name}: remove it from spec.webhooks of {address}"))
+        }
+        None => Error::NotFound(format!("{address} has no webhook {name}: `webhook list` shows the names")),
+    })
+}
+
+fn store(room: &mut Room) -> Impact {
+    let webhooks = room.info.created_webhooks_mut();
+    let key = RecordRow::WEBHOOKS.into();
+    let mut body = Vec::new();
+    // Serialising plain data into a `Vec` cannot fail.
+    let _ = ciborium::into_writer(webhooks, &mut body);
+    room.outbox.persist(if webhooks.is_empty() { Row::RecordGone(key) } else { Row::Record(RecordRow { key, body }) });
+    Impact::on_room(true, 0)
+}
+
 /// Logs and broadcasts a post. A replica forwards it to the primary room instead.
 pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
-    let Some(webhook) = room.info.config().clients.webhooks.get(&*post.webhook) else {
+    let Some(webhook) = room.info.webhook(&post.webhook) else {
         return Err(Error::NotFound(format!("{} has no webhook {}", room.info.jid(), post.webhook)));
     };
     let nick = Nick::from(&*webhook.nick);
@@ -82,7 +147,7 @@ fn is_in_history(room: &Room, author: &Jid, id: &str) -> bool {
     })
 }
 
-/// Renames the occupants who took the webhook's nick, or a similar one, before the webhook was declared.
+/// Renames the occupants who took the webhook's nick, or a similar one, before the webhook existed.
 fn rename_lookalikes(room: &mut Room, reserved: &str) {
     let mut lookalikes: Vec<_> =
         room.occupants.confusable_with(reserved).map(|occupant| (occupant.nick.clone(), occupant.bare())).collect();

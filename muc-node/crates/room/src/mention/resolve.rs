@@ -1,6 +1,7 @@
 //! Maps a reference, a nick or a user name to an account.
 //!
-//! In an anonymous room, the result never depends on whether an address or a user name exists.
+//! In an anonymous room, the result never depends on whether an address or a user name exists. In an open room, it never
+//! depends on a ban.
 
 use std::collections::BTreeSet;
 
@@ -63,8 +64,8 @@ impl<'a> Resolver<'a> {
             || match self.look_up(&user) {
                 Lookup::Missing if info.site().is_home_user(&user) => false,
                 // Another site's list may predate the account.
-                Lookup::Found(_) | Lookup::Missing => self.may_join(&user) && self.is_on_a_site_of_the_room(&user),
-                Lookup::Unknown => self.may_join(&user),
+                Lookup::Found(_) | Lookup::Missing => self.is_open_to(&user) && self.is_on_a_site_of_the_room(&user),
+                Lookup::Unknown => self.is_open_to(&user),
             };
         Some(Mention { user: is_accepted.then_some(user), by_address: true, ..Mention::default() })
     }
@@ -113,7 +114,7 @@ impl<'a> Resolver<'a> {
         let authors = recent.filter_map(|logged| Some((match_name(text, &logged.row.nick)?, logged.row.jid.as_ref()?)));
         let (len, author) = authors.max_by_key(|(len, _)| *len)?;
         let author = author.to_bare();
-        self.may_join(&author).then_some((len, author))
+        self.is_open_to(&author).then_some((len, author))
     }
 
     /// The author of the recent message with this stanza id. A webhook has no account to mention.
@@ -121,7 +122,7 @@ impl<'a> Resolver<'a> {
         let mut recent = self.view.log.history().iter().rev().take(RECENT_MESSAGES);
         let row = &recent.find(|logged| *self.view.info.id_of(&logged.row) == *id)?.row;
         let author = row.jid.as_ref().filter(|jid| !webhook::is_webhook(self.view.occupants, jid))?.to_bare();
-        (!row.nick.is_empty() && self.may_join(&author)).then_some(author)
+        (!row.nick.is_empty() && self.is_open_to(&author)).then_some(author)
     }
 
     fn user_names_at(&mut self, text: &str) -> Vec<(usize, Rank, BareJid)> {
@@ -165,7 +166,7 @@ impl<'a> Resolver<'a> {
         if self.takes_part(user) {
             return Some(if is_on_authors_site { Rank::ParticipantOnAuthorsSite } else { Rank::Participant });
         }
-        (matches!(self.look_up(user), Lookup::Found(_)) && self.may_join(user) && self.is_on_a_site_of_the_room(user))
+        (matches!(self.look_up(user), Lookup::Found(_)) && self.is_open_to(user) && self.is_on_a_site_of_the_room(user))
             .then_some(if is_on_authors_site { Rank::AccountOnAuthorsSite } else { Rank::Account })
     }
 
@@ -180,13 +181,13 @@ impl<'a> Resolver<'a> {
 
     fn takes_part(&self, user: &BareJid) -> bool {
         self.view.occupants.of_account(user).any(|occupant| !occupant.hidden)
-            || self.view.affiliations.get(user).is_some() && self.may_join(user)
+            || self.view.affiliations.get(user).is_some_and(|row| row.value != Affiliation::Outcast)
+                && self.is_open_to(user)
     }
 
-    fn may_join(&self, user: &BareJid) -> bool {
-        let affiliation = self.view.affiliation(user);
-        affiliation != Affiliation::Outcast
-            && (!self.view.info.config().members_only || affiliation >= Affiliation::Member)
+    /// Every occupant sees the result, so a ban counts only when the room notifies the user.
+    fn is_open_to(&self, user: &BareJid) -> bool {
+        !self.view.info.config().members_only || self.view.affiliation(user) >= Affiliation::Member
     }
 
     fn is_on_a_site_of_the_room(&self, user: &BareJid) -> bool {

@@ -5,11 +5,14 @@ use std::ops::Range;
 use unicode_normalization::UnicodeNormalization;
 
 use super::MAX_MENTIONS;
+use crate::body::{GAP, byte_offset};
 use crate::payload::Mention;
 use crate::search::continues_word;
 
 /// Chinese and Japanese keyboards produce the second one.
 const MARKERS: [char; 2] = ['@', '＠'];
+/// How far the dot of a host name or of a file's extension may be from the start of a path.
+const MAX_CHARS_BEFORE_DOT: usize = 255;
 
 /// How a name is written.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -77,16 +80,10 @@ pub(super) fn match_name(text: &str, name: &str) -> Option<usize> {
     lengths.sum::<Option<usize>>().filter(|len| *len > 0)
 }
 
-/// The position of the code point with this index, or the end of the text.
-pub(super) fn byte_offset(text: &str, chars: usize) -> usize {
-    text.char_indices().nth(chars).map_or(text.len(), |(at, _)| at)
-}
-
-/// Whether the code point with this index is in a quotation or in code (XEP-0393).
-pub(super) fn is_quoted(text: &str, chars: usize) -> bool {
-    let (before, after) = text.split_at(byte_offset(text, chars));
-    before.rsplit('\n').next().is_some_and(|line| line.starts_with('>'))
-        || before.matches('`').count() % 2 == 1 && after.contains('`')
+/// The name in the text, without its `@`. `None` if the mention has no `@`.
+pub(super) fn marked_name<'a>(text: &'a str, mention: &Mention) -> Option<&'a str> {
+    let Range { start, end } = mention.range;
+    text.get(byte_offset(text, start)..byte_offset(text, end))?.strip_prefix(MARKERS)
 }
 
 /// Extends the range of a reference to the preceding `@`, which most clients exclude.
@@ -112,11 +109,10 @@ pub(super) fn scan(
             && let Some(rest) = text.get(at..stop)
             && let Some(token) = tokens(rest).next()
         {
-            let after = &rest[token.len()..];
             if token.starts_with(char::is_whitespace) {
                 at += token.len();
-            } else if starts_link(&text[..at], token, after) {
-                at += rest.find(|c: char| c.is_whitespace() || "，。、".contains(c)).unwrap_or(rest.len());
+            } else if let Some(len) = link_length(&text[..at], token, rest) {
+                at += len;
             } else {
                 let marked = rest.strip_prefix(MARKERS).and_then(|name| name_at(name, Form::Marked));
                 let marked = marked.map(|(len, mention)| (token.len() + len, mention));
@@ -134,10 +130,49 @@ pub(super) fn scan(
     found
 }
 
-/// Recognises `https://…`, `example.org/…` and `/home/…`, but not `jo/alice`.
-fn starts_link(before: &str, token: &str, after: &str) -> bool {
-    if token == "/" {
-        return after.starts_with(continues_word) && !before.ends_with(char::is_alphanumeric);
+/// Replaces each link and path with a [`GAP`].
+pub(crate) fn without_links(text: &str) -> String {
+    let mut kept = String::with_capacity(text.len());
+    let mut at = 0;
+    while let Some(token) = tokens(&text[at..]).next() {
+        if let Some(len) = link_length(&text[..at], token, &text[at..]) {
+            kept.push(GAP);
+            at += len;
+        } else {
+            kept.push_str(token);
+            at += token.len();
+        }
     }
-    token.starts_with(continues_word) && (after.starts_with("://") || after.starts_with('/') && token.contains('.'))
+    kept
+}
+
+fn ends_link(c: char) -> bool {
+    c.is_whitespace() || c == GAP || "，。、".contains(c)
+}
+
+/// Recognises `https://…`, `www.…`, `example.org/…`, `/home/…`, `src/main.rs`, `C:\…` and `@scope/package`, but not
+/// `jo/alice`. `rest` starts with `token`.
+fn link_length(before: &str, token: &str, rest: &str) -> Option<usize> {
+    let after = &rest[token.len()..];
+    let starts_segment = |text: &str| text.strip_prefix('/').is_some_and(|name| name.starts_with(continues_word));
+    let has_dot = || {
+        let mut near = rest.char_indices().take_while(|(_, c)| !ends_link(*c)).take(MAX_CHARS_BEFORE_DOT + 1);
+        near.any(|(at, c)| c == '.' && rest[at + 1..].starts_with(continues_word))
+    };
+    let is_link = match token {
+        "/" => starts_segment(rest) && !before.ends_with(char::is_alphanumeric),
+        "@" | "＠" => {
+            let path = after_word(after);
+            after.starts_with(continues_word) && (starts_segment(path) || path.starts_with('/') && has_dot())
+        }
+        _ if !token.starts_with(continues_word) => false,
+        _ if after.starts_with(':') => {
+            after.starts_with("://")
+                || after.starts_with(":\\")
+                || ["mailto", "xmpp"].iter().any(|scheme| token.eq_ignore_ascii_case(scheme))
+        }
+        _ => after.starts_with('/') && has_dot(),
+    };
+    let is_host = token.get(.."www.".len()).is_some_and(|start| start.eq_ignore_ascii_case("www."));
+    (is_link || is_host).then(|| rest.find(ends_link).unwrap_or(rest.len()))
 }

@@ -1,13 +1,14 @@
 //! A room's identity and configuration, and the rules that follow from the configuration alone.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use jid::BareJid;
 use warren_federation::{Policy, Shares};
 use warren_model::conversation::is_conversation;
 use warren_model::{
-    Affiliation, Anonymity, Epoch, Generation, LogRow, Now, OutagePolicy, PeerConfig, RemoteMembers, RemotePolicy,
-    Role, RoomClients, RoomConfig, RoomId, RoomInstance, RoomRow, Row, Seq, UnixMs, UserCreated,
+    Affiliation, Anonymity, CreatedWebhook, Epoch, Generation, LogRow, Now, OutagePolicy, PeerConfig, RemoteMembers,
+    RemotePolicy, Role, RoomClients, RoomConfig, RoomId, RoomInstance, RoomRow, Row, Seq, UnixMs, UserCreated, Webhook,
 };
 
 use super::{Occupant, Outbox, RoomLog};
@@ -29,6 +30,7 @@ pub(crate) struct RoomInfo {
     standby: Option<BareJid>,
     /// The room is a conversation in which one member blocks the other.
     conceals_members: bool,
+    created_webhooks: BTreeMap<Box<str>, CreatedWebhook>,
 }
 
 impl RoomInfo {
@@ -42,7 +44,22 @@ impl RoomInfo {
             shares: Shares::default(),
             standby: None,
             conceals_members: false,
+            created_webhooks: BTreeMap::new(),
         }
+    }
+
+    /// A declared webhook hides a created one of the same name.
+    pub(crate) fn webhook(&self, name: &str) -> Option<&Webhook> {
+        self.config.clients.webhooks.get(name).or_else(|| Some(&self.created_webhooks.get(name)?.webhook))
+    }
+
+    pub(crate) fn webhooks(&self) -> impl Iterator<Item = &Webhook> {
+        self.config.clients.webhooks.values().chain(self.created_webhooks.values().map(|created| &created.webhook))
+    }
+
+    /// The caller stores any change.
+    pub(crate) fn created_webhooks_mut(&mut self) -> &mut BTreeMap<Box<str>, CreatedWebhook> {
+        &mut self.created_webhooks
     }
 
     pub(crate) fn shares(&self) -> &Shares {

@@ -1,5 +1,7 @@
 //! Clients, unread counts and notifications agree on whom a message mentions, on every site.
 
+mod system;
+
 use std::sync::Arc;
 
 use warren_model::people::{Coverage, Header, List, People};
@@ -104,6 +106,8 @@ fn styling_notifications_and_counts_name_the_same_people() {
         ("@john.doe", &[("john.doe", 0, 9)]),
         ("@john.smith, john-paul, john@example.org, x@john, benign, tina", &[]),
         ("https://example.org/john/ example.org/@john /home/john/x", &[]),
+        ("npm i @ben/pkg src/john/main.rs C:\\john www.a.example?@ben", &[]),
+        ("`user ben`\n&gt; @ben\n```\n@tina\n```\n&gt; 5 @ben", &[("ben", 36, 40)]),
         ("@山本さん、確認を", &[("yamamoto", 0, 3)]),
         ("＠田中さん", &[("田中", 0, 3)]),
         ("请@ben看一下", &[("ben", 1, 5)]),
@@ -144,6 +148,38 @@ fn only_an_account_that_can_read_the_room_is_mentioned() {
     room.join("ben@hq.lit/r", "ben");
     room.declare(RoomConfig { members_only: true, ..room.room.config().clone() });
     assert!(shown(&room.send_message("ben@hq.lit/r", "<body>@olga</body>")).is_empty());
+}
+
+#[test]
+fn echo_in_an_open_room_does_not_reveal_a_ban() {
+    let echo = |affiliation| {
+        let mut room = room(Anonymity::NonAnonymous);
+        let mut config = room.room.config().clone();
+        config.affiliations.extend(affiliation);
+        room.declare(config);
+        room.join("guest-1@hq.lit/r", "Guest");
+        let by_guest =
+            room.send_message("guest-1@hq.lit/r", &format!("<body>x</body>{}", reference("olga@hq.lit", 0, 0)));
+        [shown(&by_guest), shown(&write(&mut room, "1", "@olga", ""))]
+    };
+    assert_eq!(echo(Some(("olga@hq.lit".parse().unwrap(), Affiliation::Outcast))), echo(None));
+}
+
+#[test]
+fn quotation_of_a_reply_counts_for_nothing() {
+    let mut room = room(Anonymity::NonAnonymous);
+    let reply = format!(
+        "<reply xmlns='{0}' id='x'/><fallback xmlns='{1}' for='{0}'><body start='0' end='18'/></fallback>",
+        ns::REPLY,
+        ns::FALLBACK
+    );
+    let effects = write(&mut room, "1", "Jo: @tina the pump@ben on it", &(reply + &reference("tina@hq.lit", 5, 9)));
+    assert_eq!(shown(&effects), ["jid='ben@hq.lit' begin='18' end='22'"]);
+    let row = effects.log_rows().pop().unwrap();
+    let finds = |text| warren_room::search::SearchText::parse(text).unwrap().matches(&row);
+    assert!(finds("on it") && !finds("pump"));
+    let request = format!("<unread xmlns='{}'><word>pump</word></unread>", ns::WARREN_UNREAD);
+    assert!(room.send_iq("tina@hq.lit/r", "get", &request).sent()[0].contains("mentions='0'"));
 }
 
 #[test]

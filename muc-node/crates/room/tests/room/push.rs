@@ -1,6 +1,7 @@
 //! The requests for push notifications: whom a message concerns, and who may read it.
 
 mod mention_all;
+mod paging;
 mod urgent;
 
 use std::sync::Arc;
@@ -143,7 +144,8 @@ fn one_request_has_the_mentioned_people_and_the_followers() {
     }
     let effects = write(&mut room, ALICE, "@alice @bob @lisa @olga", "");
     let [request] = requests(&effects)[..] else { panic!("{}", pushed(&effects)) };
-    let expected = [("bob", Reason::Personal), ("lisa", Reason::Personal), ("mia", Reason::Follower)];
+    let expected =
+        [("bob", Reason::Personal), ("lisa", Reason::Personal), ("mia", Reason::Follower), ("olga", Reason::Personal)];
     assert_eq!(request.recipients, expected.map(|(name, reason)| (account(name), reason)));
     assert_eq!(request.present, [account("bob")].into());
     assert_eq!(request.notification.id.as_deref(), room.logged_ids().last().map(String::as_str));
@@ -278,4 +280,59 @@ fn flood_is_combined_and_delays_neither_a_mention_nor_an_urgent_message() {
     block(&mut room, "mia", "bob@hq.lit");
     write(&mut room, BOB, "blocked", "");
     assert_eq!(pushed(&room.advance(MINUTE / 2)), "mia: @lisa (42)");
+}
+
+#[test]
+fn notification_has_the_text_that_the_room_shows() {
+    let mut room = room_with(config());
+    let styled = write(&mut room, ALICE, "@bob **bold** [label](https://a.example) :thumbsup:", "");
+    assert_eq!(pushed(&styled), "bob: @bob bold label (https://a.example) 👍");
+    let unstyled = write(&mut room, ALICE, "@bob *a*", &format!("<unstyled xmlns='{}'/>", ns::STYLING));
+    assert_eq!(pushed(&unstyled), "bob: @bob *a*");
+    let spoiler =
+        write(&mut room, ALICE, "@lisa the butler", &format!("<spoiler xmlns='{}'>Film</spoiler>", ns::SPOILER));
+    assert_eq!(pushed(&spoiler), "lisa: Spoiler: Film");
+    assert!(spoiler.sent_to("lisa@hq.lit").concat().contains("<body>Alice: Spoiler: Film</body>"));
+}
+
+/// The hint for the sender with the name replaced, and whether the account gets a push and an XMPP notification.
+fn mention_outsider(room: &mut RoomHarness, from: &str, name: &str) -> (String, [bool; 2]) {
+    let effects = write(room, from, &format!("see @{name}"), "");
+    let hint = effects.sent_to(from).concat().replace(name, "NAME");
+    (hint, [!requests(&effects).is_empty(), !effects.sent_to(account(name).as_str()).is_empty()])
+}
+
+#[test]
+fn mention_reaches_an_outsider_who_may_enter_and_the_hint_is_the_same_for_all() {
+    let mut banning = config();
+    banning.affiliations.insert(account("olga"), Affiliation::Outcast);
+    let (hint, reached) = mention_outsider(&mut room_with(config()), ALICE, "olga");
+    assert!(hint.contains("NAME may not see your message") && reached == [true; 2], "{hint} {reached:?}");
+    for (config, name) in [(banning.clone(), "olga"), (config(), "nobody")] {
+        assert_eq!(mention_outsider(&mut room_with(config), ALICE, name), (hint.clone(), [false; 2]), "{name}");
+    }
+    assert_eq!(mention_outsider(&mut room_with(config()), ALICE, "lisa"), (String::new(), [true; 2]));
+
+    let closings: [fn(RoomConfig) -> RoomConfig; 3] = [
+        |config| RoomConfig { members_only: true, ..config },
+        |config| RoomConfig { anonymity: Anonymity::SemiAnonymous, ..config },
+        |config| RoomConfig { password: Some("sesame".into()), ..config },
+    ];
+    let mut outcomes = Vec::new();
+    for close in closings {
+        for (config, name) in [(config(), "olga"), (banning.clone(), "olga"), (config(), "nobody")] {
+            let mut room = room_with(config.clone());
+            room.declare(close(config));
+            outcomes.push(mention_outsider(&mut room, ALICE, name));
+        }
+    }
+    let mut room = room_with(config());
+    room.join("guest-1@hq.lit/r", "Guest");
+    let (guests_hint, reached) = mention_outsider(&mut room, "guest-1@hq.lit/r", "olga");
+    outcomes.push((guests_hint.replace("guest-1@hq.lit/r", ALICE), reached));
+    outcomes.dedup();
+    assert!(
+        matches!(&outcomes[..], [(hint, [false, false])] if hint.contains("NAME will not be notified")),
+        "{outcomes:?}"
+    );
 }

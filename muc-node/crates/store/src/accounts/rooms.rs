@@ -44,6 +44,13 @@ impl Snapshot<'_> {
         Ok(self.query(Statement::new(sql, [room.value(), key.into()]), Columns::get::<Vec<u8>>)?.pop())
     }
 
+    /// Reads the record with this key from every room that has one, by the room's address. It scans the table.
+    pub fn room_records(&mut self, key: &str) -> Result<Vec<(String, Vec<u8>)>> {
+        let sql = "SELECT room.localpart || '@' || room.domain, room_record.body FROM room_record \
+                   JOIN room ON room.id = room_record.room WHERE room_record.key = ?1 AND room.domain <> ?2";
+        self.query(Statement::new(sql, [key.into(), crate::DESTROYED_DOMAIN.into()]), |c| Ok((c.get()?, c.get()?)))
+    }
+
     /// Whether a FederatedRoom declares a room at this address.
     pub fn is_declared(&mut self, address: &BareJid) -> Result<bool> {
         let sql = format!("SELECT count(*) FROM object WHERE {} = ?1", self.connection().declared_room());

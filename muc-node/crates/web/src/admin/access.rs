@@ -77,7 +77,7 @@ impl Admin {
     }
 
     /// The inner error is the page on which the visitor can authenticate.
-    async fn admit(parts: &mut Parts) -> Result<Result<Self, Response>, Refusal> {
+    async fn admit(parts: &mut Parts, max_age: Duration) -> Result<Result<Self, Response>, Refusal> {
         let site = parts.extensions.get::<Arc<Website>>().context("the listener has not added the site")?.clone();
         let Some(Session { account, token }) = Option::<Session>::from_request_parts(parts, &()).await? else {
             return Ok(Err(redirect("/")));
@@ -86,7 +86,7 @@ impl Admin {
         let authenticated_at = site.services().accounts.authentication_time(&token).await?;
         // A time in the future remains after the clock was set back.
         let age = authenticated_at.map(|time| Duration::from_millis(clock::wall().0.abs_diff(time.0)));
-        if age.is_some_and(|age| age < MAX_AUTHENTICATION_AGE) {
+        if age.is_some_and(|age| age < max_age) {
             return Ok(Ok(Self { site, account }));
         }
         let next = parts.uri.path_and_query().map_or("", PathAndQuery::as_str);
@@ -103,7 +103,18 @@ impl FromRequestParts<()> for Admin {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, (): &()) -> Result<Self, Response> {
-        Self::admit(parts).await.map_err(IntoResponse::into_response)?
+        Self::admit(parts, MAX_AUTHENTICATION_AGE).await.map_err(IntoResponse::into_response)?
+    }
+}
+
+/// An administrator with a login of any age, for a page that changes nothing and shows no personal data.
+pub(super) struct Viewer(pub Admin);
+
+impl FromRequestParts<()> for Viewer {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, (): &()) -> Result<Self, Response> {
+        Admin::admit(parts, Duration::MAX).await.map_err(IntoResponse::into_response)?.map(Self)
     }
 }
 

@@ -1,20 +1,17 @@
 //! The form for guest links, and their list.
 
 use askama::Template;
-use axum::http::StatusCode;
 use axum::response::Response;
-use jid::BareJid;
 use serde::Deserialize;
 use warren_admin::{AccountRequest, GuestLink, Reply, Request, Room};
 use warren_model::Guests;
 
+use super::rooms::{self, localpart};
 use super::{Admin, Feedback, show};
 use crate::request::Form;
 use crate::response::Refusal;
 
 pub(super) const PATH: &str = "/admin/guests";
-/// The name of any further room can be typed.
-const MAX_SUGGESTED_ROOMS: usize = 500;
 
 #[derive(Template)]
 #[template(path = "admin/guests.html")]
@@ -22,10 +19,6 @@ struct GuestsPage {
     admits_guests: bool,
     rooms: Vec<Room>,
     links: Vec<GuestLink>,
-}
-
-fn localpart(room: &BareJid) -> &str {
-    room.node().map_or("", |name| name.as_str())
 }
 
 #[derive(Default, Deserialize)]
@@ -53,32 +46,16 @@ pub(super) async fn submit(admin: Admin, Form(form): Form<GuestLinkForm>) -> Res
 }
 
 async fn create(admin: &Admin, form: &GuestLinkForm) -> Result<Vec<Reply>, Refusal> {
-    let name = form.room.trim();
-    let unknown = || Refusal::new(StatusCode::NOT_FOUND, format!("there is no room {name}: choose one from the list"));
-    let domain = &admin.site().settings().service.domain;
-    let address = if name.contains('@') { name.to_owned() } else { format!("{name}@{domain}") };
-    let request = AccountRequest::CreateGuestLink {
-        room: BareJid::new(&address).map_err(|_| unknown())?,
-        lifetime_seconds: u64::from(form.hours) * 3600,
-        max_uses: form.guests,
-    };
-    admin
-        .change(request)
-        .await
-        .map_err(|refusal| if refusal.status == StatusCode::NOT_FOUND { unknown() } else { refusal })
+    let lifetime_seconds = u64::from(form.hours) * 3600;
+    let request = |room| AccountRequest::CreateGuestLink { room, lifetime_seconds, max_uses: form.guests };
+    rooms::change(admin, &form.room, request).await
 }
 
 async fn respond(admin: &Admin, feedback: Feedback) -> Result<Response, Refusal> {
     let link = |reply| if let Reply::GuestLink(link) = reply { Some(link) } else { None };
     let mut links = admin.call(Request::Accounts(AccountRequest::GuestLinks), link).await?;
     links.reverse();
-    let room = |reply| match reply {
-        Reply::Room(room) if !room.conversation => Some(room),
-        _ => None,
-    };
-    // The rooms are only suggestions, and a failure to list them must not hide a new link.
-    let mut rooms = admin.call(Request::Rooms, room).await.unwrap_or_default();
-    rooms.truncate(MAX_SUGGESTED_ROOMS);
+    let rooms = rooms::suggestions(admin).await;
     let admits_guests = admin.site().clients().guests != Guests::Disabled;
     show(admin, PATH, &feedback, &GuestsPage { admits_guests, rooms, links })
 }

@@ -2,8 +2,10 @@
 
 use askama::Template;
 use axum::extract::Query;
+use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use warren_accounts::suggest_username;
 use warren_admin::{AccountLink, AccountRequest, Reply, Request};
 
 use super::{Admin, DAY_SECONDS, Feedback, PAGE_ROWS, show};
@@ -12,6 +14,8 @@ use crate::response::Refusal;
 
 pub(super) const PATH: &str = "/admin/invite";
 const LINK_DAYS: u64 = 7;
+const MAX_NAMES: usize = 200;
+const MAX_FORM_BYTES: usize = 64 << 10;
 
 #[derive(Template)]
 #[template(path = "admin/invitations.html")]
@@ -20,6 +24,14 @@ struct InvitationsPage<'a> {
     search: &'a str,
     links: Vec<AccountLink>,
     total: usize,
+    batch: Vec<Invitee>,
+}
+
+/// One line of a pasted list, and its result.
+struct Invitee {
+    line: String,
+    user: String,
+    feedback: Feedback,
 }
 
 #[derive(Default, Deserialize)]
@@ -32,6 +44,8 @@ pub(super) struct LinkQuery {
 #[serde(default)]
 pub(super) struct InvitationForm {
     user: String,
+    /// Several people, one in each line, in place of `user`.
+    names: Option<String>,
     groups: String,
     admin: Option<String>,
     /// The id of a link to revoke instead.
@@ -39,33 +53,76 @@ pub(super) struct InvitationForm {
 }
 
 pub(super) async fn page(admin: Admin, Query(query): Query<LinkQuery>) -> Result<Response, Refusal> {
-    respond(&admin, InvitationForm::default(), &query.search.trim().to_lowercase(), Feedback::default()).await
+    respond(&admin, InvitationForm::default(), &query.search.trim().to_lowercase(), Feedback::default(), Vec::new())
+        .await
 }
 
-pub(super) async fn submit(admin: Admin, Form(form): Form<InvitationForm>) -> Result<Response, Refusal> {
+pub(super) async fn submit(
+    admin: Admin,
+    Form(form): Form<InvitationForm, MAX_FORM_BYTES>,
+) -> Result<Response, Refusal> {
+    let mut batch = Vec::new();
     let feedback = if let Some(id) = form.revoke {
         Feedback::new(admin.change(AccountRequest::RevokeLink { id }).await, "The link is revoked.")
+    } else if let Some(names) = &form.names {
+        match invite_all(&admin, names, &form).await {
+            Ok(invitees) => {
+                batch = invitees;
+                Feedback::default()
+            }
+            Err(refusal) => refusal.into(),
+        }
     } else {
-        let user = form.user.trim();
-        let request = AccountRequest::Invite {
-            user: Some(user.to_owned()),
-            groups: admin.parse_groups(&form.groups, form.admin.is_some()),
-            admin: false,
-            lifetime_seconds: LINK_DAYS * DAY_SECONDS,
-        };
-        let confirmation = format!("Send this link only to {user}. It works once, within {LINK_DAYS} days.");
-        Feedback::new(admin.change(request).await, confirmation)
+        invite(&admin, form.user.trim(), &form).await
     };
     let form = if feedback.refusal.is_some() { form } else { InvitationForm::default() };
-    respond(&admin, form, "", feedback).await
+    respond(&admin, form, "", feedback, batch).await
 }
 
-async fn respond(admin: &Admin, form: InvitationForm, search: &str, feedback: Feedback) -> Result<Response, Refusal> {
+async fn invite(admin: &Admin, user: &str, form: &InvitationForm) -> Feedback {
+    let request = AccountRequest::Invite {
+        user: Some(user.to_owned()),
+        groups: admin.parse_groups(&form.groups, form.admin.is_some()),
+        admin: false,
+        lifetime_seconds: LINK_DAYS * DAY_SECONDS,
+    };
+    let confirmation = format!("Send this link only to {user}. It works once, within {LINK_DAYS} days.");
+    Feedback::new(admin.change(request).await, confirmation)
+}
+
+/// A line that fails does not stop the others.
+async fn invite_all(admin: &Admin, names: &str, form: &InvitationForm) -> Result<Vec<Invitee>, Refusal> {
+    let lines: Vec<_> = names.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let invalid = |message: String| Refusal::new(StatusCode::BAD_REQUEST, message);
+    if !(1..=MAX_NAMES).contains(&lines.len()) {
+        return Err(invalid(format!("enter 1 to {MAX_NAMES} people, one in each line")));
+    }
+    let mut invitees: Vec<Invitee> = Vec::new();
+    for line in lines {
+        let user = suggest_username(line).unwrap_or_else(|| line.to_owned());
+        // A second link for one username would end the first.
+        let feedback = if invitees.iter().any(|other| other.user == user) {
+            invalid(format!("an earlier line has the username {user}: invite this person with another")).into()
+        } else {
+            invite(admin, &user, form).await
+        };
+        invitees.push(Invitee { line: line.to_owned(), user, feedback });
+    }
+    Ok(invitees)
+}
+
+async fn respond(
+    admin: &Admin,
+    form: InvitationForm,
+    search: &str,
+    feedback: Feedback,
+    batch: Vec<Invitee>,
+) -> Result<Response, Refusal> {
     let select = |reply| if let Reply::AccountLink(link) = reply { Some(link) } else { None };
     let mut links = admin.call(Request::Accounts(AccountRequest::Links), select).await?;
     let total = links.len();
     links.retain(|link| link.account.as_deref().unwrap_or_default().contains(search));
     links.reverse();
     links.truncate(PAGE_ROWS);
-    show(admin, PATH, &feedback, &InvitationsPage { form, search, links, total })
+    show(admin, PATH, &feedback, &InvitationsPage { form, search, links, total, batch })
 }

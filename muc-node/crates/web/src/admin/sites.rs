@@ -4,9 +4,9 @@ use anyhow::Context;
 use askama::Template;
 use axum::response::Response;
 use warren_admin::{PeerSummary, PeeringState, Reply, Request, Severity, SiteState, Status};
-use warren_model::people::People;
 
-use super::{Admin, Feedback, show};
+use super::access::Viewer;
+use super::{Feedback, show};
 use crate::response::Refusal;
 
 pub(super) const PATH: &str = "/admin/sites";
@@ -16,22 +16,15 @@ pub(super) const PATH: &str = "/admin/sites";
 struct SitesPage<'a> {
     name: &'a str,
     status: &'a Status,
-    people: &'a People,
 }
 
-/// The text and the CSS class of a peer's badge.
-fn badge(peer: &PeerSummary) -> (&'static str, &'static str) {
+/// The CSS class of a peer's badge.
+fn class(peer: &PeerSummary) -> &'static str {
     match peer.site.state {
-        SiteState::Connected if peer.state >= PeeringState::Degraded => ("Partly connected", "bad"),
-        SiteState::Connected => ("Connected", "good"),
-        SiteState::Offline => ("Unreachable", "bad"),
-        SiteState::Refused => ("Refused", "bad"),
-        SiteState::Expired => ("Code expired", "bad"),
-        SiteState::Revoked => ("Revoked", "neutral"),
-        SiteState::Suspended => ("Suspended", "neutral"),
-        SiteState::Invited => ("Invited", "neutral"),
-        SiteState::Idle => ("Not in use", "neutral"),
-        SiteState::Untested | SiteState::Unknown => ("No contact yet", "neutral"),
+        SiteState::Connected if peer.state >= PeeringState::Degraded => "bad",
+        SiteState::Connected => "good",
+        SiteState::Offline | SiteState::Refused | SiteState::Expired => "bad",
+        _ => "neutral",
     }
 }
 
@@ -52,10 +45,9 @@ fn words(reason: &str) -> String {
     text
 }
 
-pub(super) async fn page(admin: Admin) -> Result<Response, Refusal> {
+pub(super) async fn page(Viewer(admin): Viewer) -> Result<Response, Refusal> {
     let select = |reply| if let Reply::Status(status) = reply { Some(status) } else { None };
     let mut status = admin.call(Request::Status, select).await?.pop().context("the node returned no status")?;
     status.peers.sort_by_key(|peer| (peer.site.state, peer.site.problems().is_empty()));
-    let people = admin.site().services().accounts.people().await;
-    show(&admin, PATH, &Feedback::default(), &SitesPage { name: admin.site().name(), status: &status, people: &people })
+    show(&admin, PATH, &Feedback::default(), &SitesPage { name: admin.site().name(), status: &status })
 }

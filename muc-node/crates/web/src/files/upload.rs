@@ -58,7 +58,7 @@ pub(super) async fn put(
         {
             return Err(Refusal::new(StatusCode::FORBIDDEN, BANNED));
         }
-        let upload = Upload { site, peer, transfer, id, name: address.name, request };
+        let upload = Upload { site, peer, transfer, id, name: address.name, slot_type: parameters.slot_type, request };
         // A closed connection cancels this handler, but the task still cleans up.
         tokio::spawn(upload.run(body)).await.context("the upload's task has failed")?
     };
@@ -71,6 +71,7 @@ struct Upload {
     transfer: Transfer,
     id: FileId,
     name: String,
+    slot_type: Option<String>,
     request: HeaderMap,
 }
 
@@ -105,7 +106,9 @@ impl Upload {
             }
         };
         self.verify(hash)?;
-        let media_type = headers::media_type(headers::text(&self.request, CONTENT_TYPE));
+        let media_type = headers::media_type(headers::text(&self.request, CONTENT_TYPE))
+            .filter(|media_type| media_type != UNKNOWN_TYPE)
+            .or_else(|| headers::media_type(self.slot_type.as_deref()?));
         let mut manifest = Manifest {
             name: self.name.clone(),
             media_type: media_type.unwrap_or_else(|| UNKNOWN_TYPE.to_owned()),

@@ -25,6 +25,7 @@ pub(super) fn for_browser(notification: Option<&Notification>) -> Value {
         "text": shorten(&notification.text, MAX_TEXT_BYTES),
         "private": notification.is_private,
         "urgent": notification.is_urgent,
+        "named": notification.names_recipient,
         "attempt": notification.attempt,
         "count": notification.count,
     })
@@ -42,10 +43,10 @@ pub(super) fn for_ntfy(notification: Option<&Notification>, config: &NtfyConfig,
         (true, false) => format!("Private message in {room}"),
     };
     if notification.is_urgent {
-        title.insert_str(0, "Urgent: ");
+        title.insert_str(0, if notification.names_recipient { "Urgent for you: " } else { "Urgent: " });
     }
     if notification.count > 1 {
-        title = format!("{title}, {} messages", notification.count);
+        title = format!("{title}, and {} more", notification.count - 1);
     }
     if notification.attempt > 1 {
         title.push_str(" (reminder)");
@@ -93,6 +94,8 @@ pub(super) mod tests {
             text: "brake failed".to_owned(),
             is_private: false,
             is_urgent: false,
+            names_recipient: false,
+            sender: None,
             attempt: 1,
             count: 1,
         }
@@ -110,7 +113,9 @@ pub(super) mod tests {
         });
         assert_eq!(post(notification(), false), expected);
         let urgent = post(Notification { is_urgent: true, attempt: 2, count: 3, ..notification() }, true);
-        assert_eq!(urgent["title"], "Urgent: Operations, 3 messages (reminder)");
+        assert_eq!(urgent["title"], "Urgent: Operations, and 2 more (reminder)");
+        let named = post(Notification { is_urgent: true, names_recipient: true, ..notification() }, false);
+        assert_eq!(named["title"], "Urgent for you: Operations");
         assert_eq!(urgent["message"], "Ann: brake failed");
         assert_eq!(urgent["priority"], 5);
     }

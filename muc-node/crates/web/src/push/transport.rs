@@ -23,6 +23,8 @@ const TTL_SECONDS: u32 = 3600;
 const EXPIRED_LOGIN_TTL_SECONDS: u32 = 7 * 24 * 3600;
 /// A `Topic` header has at most 32 characters of base64url.
 const TOPIC_BYTES: usize = 24;
+/// The code in the body of the 429 with which ntfy responds after several requests with an invalid token.
+const NTFY_TOO_MANY_AUTH_FAILURES: u64 = 42909;
 
 /// Why a notification was not delivered to its service.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -113,16 +115,21 @@ impl Transport {
         let site_key = site.services().accounts.site_key().await;
         let site_key = site_key.map_err(|error| Failure::Unavailable(error.to_string(), Duration::ZERO))?;
         let authorization = (self.tokens.lock().unwrap_or_else(PoisonError::into_inner))
-            .authorization(&site_key, &site.clients().domain, &url.origin().ascii_serialization(), clock::wall())
+            .authorization(
+                &site_key,
+                self.config.contact.as_deref(),
+                &url.origin().ascii_serialization(),
+                clock::wall(),
+            )
             .map_err(cannot_encode)?;
         let is_expired_login = notification.is_some_and(Notification::is_expired_login);
-        let is_urgent = notification.is_none_or(|notification| notification.is_urgent);
         let mut request = Request::post(url.as_str())
             .header(AUTHORIZATION, authorization)
             .header(CONTENT_TYPE, "application/octet-stream")
             .header(CONTENT_ENCODING, "aes128gcm")
             .header("TTL", if is_expired_login { EXPIRED_LOGIN_TTL_SECONDS } else { TTL_SECONDS })
-            .header("Urgency", if is_urgent { "high" } else { "normal" });
+            // A dozing Android phone delays any other level by minutes.
+            .header("Urgency", if is_expired_login { "normal" } else { "high" });
         if let Some(Notification { is_urgent: true, id: Some(id), room, .. }) = notification {
             // A repeat replaces the copy that still waits for the device. The key hides which users share a message.
             let topic = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, auth), format!("{room}/{id}").as_bytes());
@@ -138,6 +145,10 @@ fn cannot_encode(error: impl Into<anyhow::Error>) -> Failure {
     Failure::Refused(format!("cannot encode the notification: {:#}", error.into()))
 }
 
+fn ntfy_code(response: &Response<Vec<u8>>) -> Option<u64> {
+    serde_json::from_slice::<serde_json::Value>(response.body()).ok()?["code"].as_u64()
+}
+
 fn interpret(service: &Service, response: &Response<Vec<u8>>) -> Result<(), Failure> {
     let status = response.status();
     let cause = format!("{service} responded with {status}");
@@ -146,7 +157,7 @@ fn interpret(service: &Service, response: &Response<Vec<u8>>) -> Result<(), Fail
     Err(match status.as_u16() {
         200..=299 => return Ok(()),
         300..=399 => Failure::Refused(format!("{cause}, and redirects are not followed")),
-        401 | 403 if is_ntfy => {
+        401 | 403 | 429 if is_ntfy && (status != 429 || ntfy_code(response) == Some(NTFY_TOO_MANY_AUTH_FAILURES)) => {
             Failure::Refused(format!("{cause}: the site needs a token that may write to the topics warren-*"))
         }
         // ntfy creates topics on demand, so these codes come from a wrong address or a proxy.
@@ -154,8 +165,31 @@ fn interpret(service: &Service, response: &Response<Vec<u8>>) -> Result<(), Fail
         429 if is_ntfy => {
             Failure::Throttled(format!("{cause}: add the nodes to its visitor-request-limit-exempt-hosts"), wait)
         }
-        429 => Failure::Throttled(cause, wait),
+        // Microsoft throttles with 406.
+        406 | 429 => Failure::Throttled(cause, wait),
         408 | 500.. => Failure::Unavailable(cause, wait),
         _ => Failure::Refused(cause),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failure(service: &Service, status: u16, body: &str) -> Failure {
+        let response = Response::builder().status(status).header("Retry-After", "7").body(body.into()).unwrap();
+        interpret(service, &response).unwrap_err()
+    }
+
+    #[test]
+    fn throttling_by_microsoft_is_retried() {
+        let failure = failure(&Service::Vendor("*.notify.windows.com"), 406, "");
+        assert!(matches!(failure, Failure::Throttled(_, wait) if wait == Duration::from_secs(7)), "{failure:?}");
+    }
+
+    #[test]
+    fn lockout_by_ntfy_blames_the_token_and_its_rate_limit_does_not() {
+        assert!(failure(&Service::Ntfy, 429, r#"{"code":42909}"#).to_string().contains("needs a token"));
+        assert!(failure(&Service::Ntfy, 429, r#"{"code":42901}"#).to_string().contains("exempt-hosts"));
+    }
 }

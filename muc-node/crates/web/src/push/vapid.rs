@@ -13,6 +13,8 @@ use warren_model::UnixMs;
 /// Half of the allowed maximum, which tolerates a clock that is wrong in either direction.
 const TOKEN_LIFETIME_HOURS: u64 = 12;
 const MAX_CACHED_TOKENS: usize = 256;
+/// The RFC makes the contact optional, but Apple requires one, and refuses a private name such as `ship.local`.
+const DEFAULT_CONTACT: &str = "https://warren.chat";
 
 pub(super) struct VapidKey {
     private: EncodingKey,
@@ -44,7 +46,7 @@ impl Tokens {
     pub fn authorization(
         &mut self,
         site_key: &[u8; 32],
-        domain: &str,
+        contact: Option<&str>,
         origin: &str,
         now: UnixMs,
     ) -> anyhow::Result<String> {
@@ -56,9 +58,7 @@ impl Tokens {
             return Ok(value.clone());
         }
         let key = VapidKey::derive(site_key)?;
-        // The RFC makes the contact optional, but Apple requires it.
-        let claims =
-            json!({"aud": origin, "exp": (hour + TOKEN_LIFETIME_HOURS) * 3600, "sub": format!("https://{domain}")});
+        let claims = json!({"aud": origin, "exp": (hour + TOKEN_LIFETIME_HOURS) * 3600, "sub": contact.unwrap_or(DEFAULT_CONTACT)});
         let token = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &key.private)?;
         let value = format!("vapid t={token}, k={}", key.public);
         self.by_origin.insert(origin.to_owned(), value.clone());
@@ -79,7 +79,7 @@ mod tests {
     #[test]
     fn token_is_reused_for_one_service_and_one_hour() {
         let mut tokens = Tokens::default();
-        let mut get = |origin, ms| tokens.authorization(&[7; 32], "chat.test", origin, UnixMs(ms)).unwrap();
+        let mut get = |origin, ms| tokens.authorization(&[7; 32], None, origin, UnixMs(ms)).unwrap();
         let first = get("https://a.test", 0);
         assert_ne!(first, get("https://b.test", 0));
         assert_eq!(first, get("https://a.test", 3_599_999));

@@ -18,6 +18,8 @@ const HUB_ROOM: &str = "bridge@rooms.hq.fleet.example";
 const SHIP_ROOM: &str = "bridge@rooms.ship.fleet.example";
 /// The time from `peer join` until the ship's users are in the shared room.
 const JOIN_LIMIT: Duration = Duration::from_mins(1);
+const FAKE_CLOCK: &str = "LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1) FAKETIME_TIMESTAMP_FILE=$PWD/clock \
+                          FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1";
 
 /// A host with one shell in an empty directory.
 struct Machine {
@@ -64,11 +66,11 @@ impl Machine {
     fn sign_up(&mut self, link: &str, name: &str) {
         let (origin, _) = link.split_once("/join/").unwrap();
         let form = format!("username={name}&name={name}&password={PASSWORD}");
-        self.run(&format!("curl -sSf --cacert warren/clients.crt -H 'Origin: {origin}' -d '{form}' {link}"));
+        self.run(&format!("curl -sSf --cacert warren/ca.crt -H 'Origin: {origin}' -d '{form}' {link}"));
     }
 
     async fn login(&self, name: &str, domain: &str) -> DirectClient {
-        let connector = Connector::starttls((self.host.addr(), 5222).into(), domain, &self.read("warren/clients.crt"));
+        let connector = Connector::starttls((self.host.addr(), 5222).into(), domain, &self.read("warren/ca.crt"));
         connector.unwrap().login(name, PASSWORD).await.unwrap()
     }
 }
@@ -80,22 +82,59 @@ impl Drop for Machine {
     }
 }
 
+/// Starts a node whose clock follows the file `clock`. `number` makes its ports and files distinct.
+fn serve_with_clock(number: u8) -> String {
+    format!(
+        "(set -a; . warren/env; {FAKE_CLOCK} exec muc-node serve --store sqlite:{number}.db --socket {number}.sock \
+           --https 0.0.0.0:528{number} --c2s 0.0.0.0:522{number} --s2s 0.0.0.0:526{number} --admin 127.0.0.1:918{number}) \
+           2>> muc-node.log &
+         curl -sf --retry 30 --retry-delay 1 --retry-all-errors http://127.0.0.1:918{number}/ready"
+    )
+}
+
+impl Machine {
+    /// The fingerprint of a node's certificate, once `trusted.crt` verifies it at the time in the file `clock`.
+    fn verified_certificate(&mut self, number: u8) -> String {
+        let address = self.host.addr();
+        self.run(&format!(
+            "for attempt in $(seq 30); do
+               {FAKE_CLOCK} openssl s_client -connect {address}:528{number} -CAfile trusted.crt -verify_ip {address} \
+                 -verify_return_error > presented 2>&1 && break
+               sleep 1
+             done
+             grep 'Verification: OK' presented && openssl x509 -in presented -noout -fingerprint -sha256"
+        ))
+    }
+}
+
 #[test]
-fn site_with_only_an_ip_address_gets_a_certificate_from_its_own_ca() {
+fn existing_site_gets_a_ca_whose_certificate_renews_on_every_node_and_survives_a_rebuild() {
     let lan = Lan::new().unwrap();
     let mut ship = Machine::new(&lan);
     let address = ship.host.addr().to_string();
+    let init = format!("muc-node init ship.fleet.example --address {address}");
     ship.run(&format!(
-        "muc-node init ship.fleet.example --address {address}
-         set -a; . warren/env; set +a
-         muc-node serve 2>> muc-node.log &
-         curl -sf --retry 30 --retry-delay 1 --retry-all-errors http://127.0.0.1:9180/ready"
+        "{init}; echo +0d > clock; rm warren/ca.*
+         openssl req -x509 -key warren/clients.key -subj /CN=ship.fleet.example -out warren/clients.crt"
     ));
-    let page = Page::read("docs/certificates.md");
-    for Step { commands, expected } in steps(&page) {
-        let output = ship.run(&commands.replace("192.0.2.2", &address));
-        assert!(matches(expected, &output), "{commands}\nexpected:\n{expected}\nprinted:\n{output}");
+    ship.run(&serve_with_clock(1));
+    for Step { commands, expected } in steps(&Page::read("docs/certificates.md")) {
+        let (output, expected) = (ship.run(commands), expected.replace("192.0.2.2", &address));
+        assert!(matches(&expected, &output), "{commands}\nexpected:\n{expected}\nprinted:\n{output}");
     }
+    ship.run("cp warren/ca.crt trusted.crt; cp warren/ca.key saved.key");
+    let first = ship.verified_certificate(1);
+
+    ship.run("echo +900d > next; mv next clock");
+    let renewed = ship.verified_certificate(1);
+    assert_ne!(renewed, first);
+    ship.run(&serve_with_clock(2));
+    assert_eq!(ship.verified_certificate(2), renewed);
+
+    ship.run(&format!("jobs -p | xargs kill; wait; rm -r warren ?.db*; {init}"));
+    ship.run("cp trusted.crt warren/ca.crt; cp saved.key warren/ca.key; muc-node certificate");
+    ship.run(&serve_with_clock(1));
+    assert_ne!(ship.verified_certificate(1), renewed);
 }
 
 #[tokio::test]
@@ -147,8 +186,7 @@ async fn two_empty_machines_share_a_room_although_the_ship_only_dials_out() {
     assert!(inbound.is_err(), "the hub can dial the ship");
     ship.run("muc-node peer check hub");
     for machine in [&mut hub, &mut ship] {
-        let page =
-            machine.run(&format!("curl -sSfL --cacert warren/clients.crt https://{}:5281/", machine.host.addr()));
+        let page = machine.run(&format!("curl -sSfL --cacert warren/ca.crt https://{}:5281/", machine.host.addr()));
         assert!(page.contains("password"), "{page}");
         machine.run("muc-node status");
     }

@@ -142,3 +142,14 @@ async fn active_content_is_an_attachment_without_its_type() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn upload_without_a_type_has_that_of_its_slot() -> Result<()> {
+    let mut site = Site::start("").await?;
+    for (requested, served) in [("video/mp4", "video/mp4"), ("text/html", "application/octet-stream")] {
+        let slot = site.alice.request_slot_with(&format!("filename='a' size='4' content-type='{requested}'")).await?;
+        assert_eq!(files::request("PUT", &slot.put, &[], b"film").await?.status, 201);
+        assert_eq!(files::get(&slot.get).await?.header("content-type"), served);
+    }
+    Ok(())
+}

@@ -4,7 +4,9 @@ use std::io::Cursor;
 
 use anyhow::Result;
 use image::codecs::gif::GifEncoder;
-use image::{DynamicImage, Frame, GrayImage, ImageFormat, RgbImage, RgbaImage};
+use image::codecs::jpeg::JpegEncoder;
+use image::codecs::png::PngEncoder;
+use image::{DynamicImage, Frame, GrayImage, ImageEncoder, ImageFormat, RgbImage, RgbaImage};
 use serde_json::json;
 use warren_testkit::direct::files::{self, noise, photograph};
 
@@ -58,6 +60,26 @@ async fn variants_of_a_photograph_are_small_upright_and_without_metadata() -> Re
         assert!(!jpeg.windows(LOCATION.len()).any(|window| window == LOCATION));
         // Red increases from left to right in the stored pixels.
         assert!(pixels[(0, 0)][0] < 80 && pixels[(0, pixels.height() - 1)][0] > 160, "{name} is not upright");
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn variants_keep_the_colours_of_a_wide_gamut() -> Result<()> {
+    let mut site = Site::start("").await?;
+    let mut pixels = RgbImage::from_raw(400, 300, noise(400 * 300 * 3, 1)).unwrap();
+    pixels.enumerate_pixels_mut().filter(|(x, ..)| *x < 200).for_each(|(.., pixel)| pixel.0 = [218, 58, 43]);
+    let profile = moxcms::ColorProfile::new_display_p3().encode()?;
+    let (mut jpeg, mut png) = (Vec::new(), Vec::new());
+    let mut encoders = (JpegEncoder::new_with_quality(&mut jpeg, 100), PngEncoder::new(&mut png));
+    encoders.0.set_icc_profile(profile.clone())?;
+    encoders.1.set_icc_profile(profile)?;
+    pixels.write_with_encoder(encoders.0)?;
+    pixels.write_with_encoder(encoders.1)?;
+    for photo in [jpeg, png] {
+        let (_, reduced) = variant(&site.alice.upload("flag", &photo).await?, "reduced").await?;
+        let red = reduced[(50, 50)].0;
+        assert!(red.iter().zip([237, 32, 24]).all(|(value, expected)| value.abs_diff(expected) < 6), "{red:?}");
     }
     Ok(())
 }

@@ -6,6 +6,7 @@ use std::path::Path;
 use serde_json::json;
 use warren_testkit::node::binary;
 use warren_testkit::peers::Port;
+use warren_testkit::real::ntfy::Ntfy;
 
 use super::harness::{SCREENSHOTS, Script};
 use crate::web::dev::Dev;
@@ -17,7 +18,7 @@ macro_rules! stories {
         $(mod $file {
             $(#[tokio::test]
             async fn $phrase() {
-                super::run_story("chat.mjs", 10, concat!(stringify!($file), "::", stringify!($phrase))).await;
+                super::run_story("chat.mjs", 10, concat!(stringify!($file), "::", stringify!($phrase)), None).await;
             })+
         })+
     };
@@ -120,7 +121,7 @@ stories! {
 }
 
 /// The script starts its own sites, because it kills them and cuts their link.
-async fn run_story(script: &str, port_count: usize, story: &str) {
+async fn run_story(script: &str, port_count: usize, story: &str, ntfy: Option<String>) {
     let reserved: Vec<_> = (0..port_count).map(|_| Port::reserve().unwrap()).collect();
     let ports: Vec<_> = reserved.iter().map(Port::number).collect();
     let options = json!({
@@ -128,6 +129,7 @@ async fn run_story(script: &str, port_count: usize, story: &str) {
         "binary": binary().unwrap(),
         "ports": ports,
         "screenshots": SCREENSHOTS,
+        "ntfy": ntfy,
         "thorough": std::env::var_os("FULL_SIZE").is_some(),
     });
     let mut script = Script::start(script, &options);
@@ -139,7 +141,13 @@ async fn run_story(script: &str, port_count: usize, story: &str) {
 
 #[tokio::test]
 async fn two_sams_are_distinct_on_three_paired_sites() {
-    run_story("two-sams.mjs", 13, "two-sams").await;
+    run_story("two-sams.mjs", 13, "two-sams", None).await;
+}
+
+#[tokio::test]
+async fn alert_pages_the_person_on_call_in_a_browser_that_trusts_only_the_sites() {
+    let ntfy = Ntfy::start().await.unwrap();
+    run_story("on-call.mjs", 9, "on-call", Some(ntfy.url())).await;
 }
 
 #[test]

@@ -78,7 +78,7 @@ async fn independent_implementation_verifies_and_decrypts_web_push_over_https() 
     let id = push.id_of(TEXT).await;
     let expected = json!({
         "room": BRIDGE, "id": id, "name": "bridge", "author": "siren", "text": TEXT,
-        "private": false, "urgent": true, "attempt": 1, "count": 1,
+        "private": false, "urgent": true, "named": false, "attempt": 1, "count": 1,
     });
     assert_eq!(read().await, expected);
 }

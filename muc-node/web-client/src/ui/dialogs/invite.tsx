@@ -8,9 +8,9 @@ import { Filter, Problem } from "../controls";
 import { useAction, usePeople, useShell } from "../hooks";
 import { Dialog } from "./dialog";
 
-export function Invite({ room }: { room: Room }) {
+export function Invite({ room, name = "" }: { room: Room; name?: string }) {
   const { client } = useShell();
-  const [search, setSearch] = useState("");
+  const [search, setSearch] = useState(name);
   const [invited, setInvited] = useState<string[]>([]);
   const { error, run } = useAction();
   const { people, absence } = usePeople(search);
@@ -20,7 +20,7 @@ export function Invite({ room }: { room: Room }) {
   };
   return (
     <Dialog title={t.invitePeople}>
-      <Filter label={t.inviteSearch} onChange={setSearch} />
+      <Filter label={t.inviteSearch} defaultValue={name} onChange={setSearch} />
       <Problem error={error} />
       {!client.account.people && <small>{t.peopleUnlisted}</small>}
       {absence && (

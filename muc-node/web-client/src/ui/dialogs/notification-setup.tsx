@@ -29,6 +29,7 @@ export function NotificationSetup() {
           {state === "default" ? t.enableNotifications : t.testNotifications}
         </button>
       )}
+      {state !== "on" && state !== "testSent" && state !== "checking" && <a href="/setup">{t.setUpDevice}</a>}
       {account.push?.ntfy && <a href="/account#ntfy">{t.useNtfy}</a>}
     </div>
   );

@@ -7,13 +7,13 @@ use jid::{BareJid, Jid};
 use warren_model::{Seq, UnixMs};
 use warren_xmpp::{Content, El, MessageType, StanzaWriter, Template};
 
-use super::{accepts_author, accepts_notifications, everyone, is_absent_reader, render_notification};
-use crate::attachment;
-use crate::mention;
-use crate::notice;
+use super::{
+    accepts_any_mention, accepts_author, accepts_notifications, everyone, is_absent_reader, render_notification,
+};
 use crate::payload::Payload;
 use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, RoomView};
+use crate::{attachment, body, notice};
 
 /// How long the first late mention waits for others.
 pub(crate) const GATHER_PERIOD: Duration = Duration::from_secs(10);
@@ -42,7 +42,7 @@ impl Mentions {
     }
 }
 
-/// The late mentions that await their notification. Only users in the affiliation list have an entry.
+/// The late mentions that await their notification. Only accounts and users in the affiliation list have an entry.
 #[derive(Debug, Default)]
 pub(super) struct LateMentions {
     users: BTreeMap<BareJid, Mentions>,
@@ -97,7 +97,8 @@ pub(crate) fn send_late_mentions(room: &mut Room) {
         }
     }
     for (user, mentions) in std::mem::take(&mut late.users) {
-        if view.affiliations.get(&user).is_some_and(|row| accepts_notifications(view.info, row))
+        let is_listed = view.affiliations.get(&user).is_some_and(|row| accepts_notifications(view.info, row));
+        if (is_listed || accepts_any_mention(view, &user))
             && is_absent_reader(view, federation, &features.pending_joins, &user)
         {
             features.notifier.ordinary.send(&[user], &render(view, &mentions), view.info, outbox);
@@ -115,7 +116,7 @@ fn render(view: RoomView<'_>, mentions: &Mentions) -> Template {
     if let Some(logged) = view.log.history().iter().find(|logged| logged.row.seq == mentions.newest)
         && let Payload::Message(message) = &logged.payload
         && let Some(body) =
-            Content::parse(&attachment::for_clients(view.info.site(), message)).ok().as_ref().and_then(mention::text_of)
+            Content::parse(&attachment::for_clients(view.info.site(), message)).ok().as_ref().and_then(body::visible)
     {
         return render_notification(view, logged, message, &format!("{summary} {}: {body}", logged.row.nick), true);
     }

@@ -8,8 +8,8 @@ use warren_model::notification::Reason;
 use warren_model::{Affiliation, BookmarkFor, Group};
 use warren_xmpp::{Content, ns};
 
-use crate::feature::activity;
 use crate::feature::urgent::is_guest_of_any_site;
+use crate::feature::{activity, outsiders};
 use crate::federation::{FederationState, Topology};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, Occupant, RoomInfo, RoomView};
@@ -20,16 +20,6 @@ pub(super) enum Audience {
     Followers,
     Everyone,
     User(BareJid),
-}
-
-impl Audience {
-    pub(super) fn reason(&self) -> Reason {
-        match self {
-            Self::Followers => Reason::Follower,
-            Self::Everyone => Reason::Everyone,
-            Self::User(_) => Reason::Personal,
-        }
-    }
 }
 
 /// Whether `user` is neither the author nor blocks the author, by address or by nick.
@@ -73,19 +63,31 @@ impl<'a> Readers<'a> {
         if !is_correction && is_conversation(self.view.info.jid()) {
             users.extend(self.view.affiliations.iter().map(|row| &row.jid));
         }
-        users.retain(|user| self.contains(user) && self.accepts(user, logged));
+        users.retain(|user| self.is_reached_by_mention(user) && self.accepts(user, logged));
         audiences.extend(users.into_iter().cloned().map(Audience::User));
         audiences
     }
 
     pub(super) fn among(self, audience: &Audience) -> BTreeSet<BareJid> {
-        let mut users = match audience {
+        let mut users: BTreeSet<_> = match audience {
             Audience::Followers => self.followers().cloned().collect(),
             Audience::Everyone => self.candidates(),
-            Audience::User(user) => BTreeSet::from([user.clone()]),
+            Audience::User(user) => {
+                return self.is_reached_by_mention(user).then(|| user.clone()).into_iter().collect();
+            }
         };
         users.retain(|user| self.contains(user));
         users
+    }
+
+    /// Why a message for `audience` concerns `user`, who is [`Self::among`] it.
+    pub(super) fn reason(self, audience: &Audience, user: &BareJid) -> Reason {
+        match audience {
+            Audience::Followers => Reason::Follower,
+            Audience::Everyone if self.is_present(user) || self.is_listed(user) => Reason::Everyone,
+            Audience::Everyone => Reason::Bookmarked,
+            Audience::User(_) => Reason::Personal,
+        }
     }
 
     pub(super) fn accepts(self, user: &BareJid, logged: &DecodedRow) -> bool {
@@ -113,15 +115,26 @@ impl<'a> Readers<'a> {
     }
 
     fn contains(self, user: &BareJid) -> bool {
-        let view = self.view;
-        let site = view.info.site();
+        let site = self.view.info.site();
         if !site.has_push || user.node().is_none() || !site.is_account(user) {
             return false;
         }
-        view.occupants.local_clients_of(user).next().is_some()
-            || (self.is_listed(user) || self.is_bookmarked_for(user))
-                && activity::may_read_while_absent(view, user)
-                && !Topology::new(view.info, self.federation, view.occupants).is_banned_remotely(user, view.now)
+        self.is_present(user) || (self.is_listed(user) || self.is_bookmarked_for(user)) && self.may_read(user)
+    }
+
+    pub(super) fn is_reached_by_mention(self, user: &BareJid) -> bool {
+        let info = self.view.info;
+        self.contains(user) || info.site().has_push && outsiders::are_reachable(info, user) && self.may_read(user)
+    }
+
+    fn is_present(self, user: &BareJid) -> bool {
+        self.view.occupants.local_clients_of(user).next().is_some()
+    }
+
+    fn may_read(self, user: &BareJid) -> bool {
+        let view = self.view;
+        activity::may_read_while_absent(view, user)
+            && !Topology::new(view.info, self.federation, view.occupants).is_banned_remotely(user, view.now)
     }
 
     /// The creator of a room can add any address to its list, so there an entry counts only after a join.

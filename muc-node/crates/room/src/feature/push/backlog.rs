@@ -25,8 +25,8 @@ struct Waiting {
 /// The messages for one user.
 #[derive(Default)]
 struct Total {
-    /// The index of the message with the strongest reason.
-    shown: usize,
+    /// The index of the message with the strongest reason, and that reason.
+    shown: Option<(usize, Reason)>,
     /// All messages, if the user is a follower.
     followed: u64,
     mentions: u64,
@@ -84,28 +84,30 @@ impl Backlog {
         let wanted = self.audiences.values().flat_map(|waiting| &waiting.newest).map(|message| message.seq).collect();
         let Some(rows) = self.lookup.poll(&wanted, view, outbox) else { return };
         self.due = view.now.mono + MIN_INTERVAL;
-        let mut messages: Vec<(Notification, Reason)> = Vec::new();
+        let mut messages: Vec<Notification> = Vec::new();
         let mut totals: BTreeMap<BareJid, Total> = BTreeMap::new();
         for (audience, waiting) in std::mem::take(&mut self.audiences) {
             let newest: Vec<_> = waiting.newest.iter().filter_map(|message| message.render(view, &rows)).collect();
             for user in readers.among(&audience) {
                 let Some(at) = newest.iter().rposition(|(logged, _)| readers.accepts(&user, logged)) else { continue };
+                let reason = readers.reason(&audience, &user);
                 let total = totals.entry(user).or_default();
-                total.shown = messages.len() + at;
+                total.shown = Some((messages.len() + at, reason));
                 if audience == Audience::Followers {
                     total.followed = waiting.count;
                 } else {
                     total.mentions += waiting.count;
                 }
             }
-            messages.extend(newest.into_iter().map(|(_, notification)| (notification, audience.reason())));
+            messages.extend(newest.into_iter().map(|(_, notification)| notification));
         }
         let mut combined = BTreeMap::<_, Vec<_>>::new();
         for (user, Total { shown, followed, mentions }) in totals {
-            combined.entry((shown, followed.max(mentions).max(1))).or_default().push((user, messages[shown].1));
+            let Some((shown, reason)) = shown else { continue };
+            combined.entry((shown, followed.max(mentions).max(1))).or_default().push((user, reason));
         }
         for ((shown, count), recipients) in combined {
-            request(view, [Notification { count, ..messages[shown].0.clone() }], recipients, outbox);
+            request(view, [Notification { count, ..messages[shown].clone() }], recipients, outbox);
         }
     }
 }

@@ -1,7 +1,5 @@
 //! Builds the content of a push notification.
 
-use std::ops::Range;
-
 use jid::Jid;
 use warren_model::conversation::is_conversation;
 use warren_model::files::FileId;
@@ -12,7 +10,7 @@ use warren_xmpp::{Content, ns};
 use crate::feature::private::PrivateMessage;
 use crate::payload::Payload;
 use crate::state::{DecodedRow, RoomView};
-use crate::{attachment, mention};
+use crate::{attachment, body};
 
 /// Returns `None` if the message has no author or no text, or has been removed or has expired.
 pub(super) fn logged_message(view: RoomView<'_>, logged: &DecodedRow) -> Option<Notification> {
@@ -40,6 +38,7 @@ fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String) -> Notif
         "" => info.jid().node().map_or("", |localpart| localpart.as_str()),
         title => title,
     };
+    let sender = Some(author.to_bare());
     let domain = author.domain().as_str();
     let author = if info.is_non_anonymous() && !info.site().home_domains.contains(domain) {
         format!("{} · {}", clean_name(nick), clean_name(info.site().people.site_name(domain)))
@@ -51,9 +50,11 @@ fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String) -> Notif
         room_name: clean_name(room_name),
         id: None,
         author,
+        sender,
         text,
         is_private,
         is_urgent: false,
+        names_recipient: false,
         attempt: 1,
         count: 1,
     }
@@ -61,19 +62,12 @@ fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String) -> Notif
 
 /// A file appears by its name, because its link would grant access.
 fn summary(content: &Content, files: &[FileId]) -> Option<String> {
-    let quotation = quotation(content).unwrap_or_default();
-    let body = mention::text_of(content)?;
-    let own = body.chars().enumerate().filter(|(at, _)| !quotation.contains(at)).map(|(_, c)| c).collect();
-    Some(attachment::with_names(own, content, files).trim().chars().take(MAX_TEXT_CHARS).collect())
-}
-
-/// The code points of a reply that repeat the earlier message (XEP-0461).
-fn quotation(content: &Content) -> Option<Range<usize>> {
-    let fallback = content
-        .iter()
-        .find(|child| child.is("fallback", ns::FALLBACK) && child.attr("for").as_deref() == Some(ns::REPLY))?;
-    let children = fallback.children();
-    let body = children.find("body", ns::FALLBACK)?;
-    let offset = |name| body.attr(name)?.parse::<usize>().ok();
-    Some(offset("start")?..offset("end")?)
+    let mut text = body::visible(content)?;
+    if !content.has("unstyled", ns::STYLING) {
+        text = body::without_markers(&text);
+    }
+    if !content.has("spoiler", ns::SPOILER) {
+        text = attachment::with_names(text, content, files);
+    }
+    Some(text.trim().chars().take(MAX_TEXT_CHARS).collect())
 }

@@ -1,6 +1,5 @@
 //! Repeats the notifications of urgent messages. Each message has a record, which is committed with its log entry.
 
-use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -12,12 +11,13 @@ use warren_model::notification::{Notification, Reason};
 use warren_model::{RecordRow, Row, Seq, UnixMs};
 
 use super::audience::{Audience, Readers};
+use super::paging::{Alert, Paging};
 use super::request;
 use super::tracked::{Lookup, Revision, Rows, Tracked};
 use crate::feature::notify::{EVERYONE_RATE, admit};
+use crate::feature::urgent::is_guest_of_any_site;
 use crate::io::{Effect, Site};
-use crate::payload::Payload;
-use crate::state::{DecodedRow, Outbox, RoomInfo};
+use crate::state::{Outbox, RoomInfo};
 
 /// The start of the records' keys. It must never change.
 const KEY_PREFIX: &str = "push ";
@@ -45,7 +45,7 @@ struct Record {
     attempts: u8,
     /// The time of the last attempt, or else of the arrival.
     waiting_since: UnixMs,
-    /// The [`digest`] of each account that has acknowledged the message.
+    /// The [`digest`] of each person on any site who has acknowledged the message.
     acknowledged: BTreeSet<u64>,
     #[serde(skip)]
     due: Duration,
@@ -55,6 +55,11 @@ impl Record {
     /// The wait before the next attempt, if there is one.
     fn wait(&self) -> Option<Duration> {
         WAIT_MINUTES.get(usize::from(self.attempts)).copied().map(Duration::from_mins)
+    }
+
+    /// A combined notification counts only for the messages that are nearly due, so that each keeps its schedule.
+    fn counts_attempt_at(&self, now: Duration) -> bool {
+        self.due <= now + self.wait().unwrap_or_default() / 4
     }
 
     fn key(&self) -> Box<str> {
@@ -153,7 +158,9 @@ impl UrgentMessages {
     pub(super) fn acknowledge(&mut self, id: &str, user: &BareJid, info: &RoomInfo, outbox: &mut Outbox) {
         let Some(at) = self.records.iter().position(|record| *record.message.id == *id) else { return };
         let record = &mut self.records[at];
-        if !info.site().is_account(user) || !record.acknowledged.insert(digest(info, user)) {
+        // An acknowledgement ends the pages of other people, which neither the author nor a guest may do.
+        let reader = digest(info, user);
+        if reader == record.author || is_guest_of_any_site(user) || !record.acknowledged.insert(reader) {
             return;
         }
         if record.acknowledged.len() <= MAX_ACKNOWLEDGEMENT_WRITES {
@@ -178,21 +185,20 @@ impl UrgentMessages {
         }
         let users = readers.among(&Audience::Everyone);
         let (combined, single): (Vec<_>, Vec<_>) = due.partition(|record| record.is_combined);
-        let mut notified = BTreeSet::new();
+        let mut unfinished = BTreeSet::new();
         for records in single.chunks(1).chain([&combined[..]]) {
-            notified.extend(attempt(records, &rows, &users, readers, outbox));
+            unfinished.extend(attempt(records, &rows, &users, readers, outbox));
         }
         self.records.retain_mut(|record| {
             if !is_due(record) {
                 return true;
             }
-            // A combined notification counts only for the messages that are nearly due, so that each keeps its schedule.
-            if record.due > now.mono + record.wait().unwrap_or_default() / 4 {
+            if !record.counts_attempt_at(now.mono) {
                 record.due = record.due.max(now.mono + COMBINED_INTERVAL);
                 return true;
             }
             record.attempts = record.attempts.saturating_add(1);
-            if notified.contains(&record.position)
+            if unfinished.contains(&record.position)
                 && let Some(wait) = record.wait()
             {
                 record.waiting_since = now.wall;
@@ -206,50 +212,56 @@ impl UrgentMessages {
     }
 }
 
-/// Requests one notification for each user who has not acknowledged all of the messages. Returns the positions of the
-/// messages that had a recipient.
+/// Requests at most one page and one ordinary notification for each user. `everyone` has the people of the room. Returns
+/// the positions of the messages that need another attempt.
 fn attempt(
     records: &[&Record],
     rows: &Rows,
-    users: &BTreeSet<BareJid>,
+    everyone: &BTreeSet<BareJid>,
     readers: Readers<'_>,
     outbox: &mut Outbox,
 ) -> BTreeSet<Seq> {
     let view = readers.view;
-    let messages: Vec<_> =
-        records.iter().filter_map(|record| Some((*record, record.message.render(view, rows)?))).collect();
-    let mut recipients_by_messages = BTreeMap::<Vec<usize>, Vec<_>>::new();
-    for user in users {
-        let digest = LazyCell::new(|| digest(view.info, user));
-        let mut pending = Vec::new();
-        let mut strongest = Reason::Everyone;
-        for (index, (record, (logged, _))) in messages.iter().enumerate() {
-            let has_acknowledged = !record.acknowledged.is_empty() && record.acknowledged.contains(&*digest);
-            if !has_acknowledged && readers.accepts(user, logged) {
-                pending.push(index);
-                strongest = strongest.max(reason(view.info, logged, user));
-            }
+    let mut messages = Vec::new();
+    let mut unfinished = BTreeSet::new();
+    let mut alerts = BTreeMap::<(&BareJid, bool), (Vec<(Alert, usize)>, Reason)>::new();
+    for record in records {
+        let Some((logged, notification)) = record.message.render(view, rows) else { continue };
+        let attempt = record.attempts.saturating_add(record.counts_attempt_at(view.now.mono).into());
+        let paging = Paging::new(view.info, logged, attempt, &record.acknowledged);
+        let mentioned: BTreeSet<_> = paging.mentioned().filter(|user| readers.is_reached_by_mention(user)).collect();
+        let others = everyone.iter().filter(|user| !mentioned.contains(user));
+        for user in others.chain(mentioned.iter().copied()).filter(|user| readers.accepts(user, logged)) {
+            let Some(alert) = paging.alert_for(user) else { continue };
+            let is_page = alert != Alert::Ordinary;
+            let reason = if mentioned.contains(user) || is_conversation(view.info.jid()) {
+                Reason::Personal
+            } else {
+                readers.reason(&Audience::Everyone, user)
+            };
+            let (pending, strongest) = alerts.entry((user, is_page)).or_insert((Vec::new(), reason));
+            pending.push((alert, messages.len()));
+            *strongest = reason.max(*strongest);
+            unfinished.extend(is_page.then_some(record.position));
         }
-        if !pending.is_empty() {
-            recipients_by_messages.entry(pending).or_default().push((user.clone(), strongest));
-        }
+        unfinished.extend(paging.may_escalate.then_some(record.position));
+        messages.push(Notification { attempt: record.attempts.saturating_add(1), ..notification });
     }
-    let mut notified = BTreeSet::new();
+    let mut recipients_by_messages = BTreeMap::<_, Vec<_>>::new();
+    for ((user, _), (mut pending, reason)) in alerts {
+        // The notification shows the last message, which is then one that names the user.
+        pending.sort_unstable();
+        recipients_by_messages.entry(pending).or_default().push((user.clone(), reason));
+    }
     for (pending, recipients) in recipients_by_messages {
-        let mut notifications = Vec::new();
-        for (count, index) in (1..).zip(pending) {
-            let (record, (_, notification)) = &messages[index];
-            let attempt = record.attempts.saturating_add(1);
-            notifications.push(Notification { is_urgent: true, attempt, count, ..notification.clone() });
-            notified.insert(record.position);
-        }
+        let notification = |(count, (alert, index)): (u64, (Alert, usize))| Notification {
+            is_urgent: alert != Alert::Ordinary,
+            names_recipient: alert == Alert::NamedPage,
+            count,
+            ..messages[index].clone()
+        };
+        let notifications: Vec<_> = (1..).zip(pending).map(notification).collect();
         request(view, notifications.into_iter().rev(), recipients, outbox);
     }
-    notified
-}
-
-fn reason(info: &RoomInfo, logged: &DecodedRow, user: &BareJid) -> Reason {
-    let is_named = matches!(&logged.payload, Payload::Message(message)
-        if message.mentions.iter().flatten().any(|mention| mention.names(user)));
-    if is_named || is_conversation(info.jid()) { Reason::Personal } else { Reason::Everyone }
+    unfinished
 }

@@ -318,7 +318,8 @@ impl PeerFeature<'_, DeliveryStatus> {
 /// The sites that take part in the room through a peer.
 #[derive(Default)]
 pub(crate) struct IndirectSites {
-    pub domains: BTreeSet<Arc<str>>,
+    /// The peers behind which each site lies.
+    pub domains: BTreeMap<Arc<str>, Vec<BareJid>>,
     /// A peer that may relay to further sites has not listed them yet.
     pub is_partial: bool,
 }
@@ -330,7 +331,9 @@ impl PeerFeature<'_, DeliveryStatus> {
         let mut sites = IndirectSites::default();
         for route in Routes::of(self.room, self.state).all.iter().filter(|route| route.relays()) {
             let Some(known) = route.status else { continue };
-            sites.domains.extend(route.sites_behind().cloned());
+            for site in route.sites_behind() {
+                sites.domains.entry(site.clone()).or_default().push(route.peer.clone());
+            }
             sites.is_partial |= known.answers.sites().is_none() && (route.is_up() || !route.is_replaced());
         }
         sites

@@ -19,18 +19,18 @@ fn paged_room(history: u32) -> (RoomHarness, String) {
 }
 
 /// The second site has push, and joins the first.
-fn two_sites() -> Sites {
+pub(super) fn two_sites() -> Sites {
     let mut sites = Sites::default();
     sites.add(PEER, federated(None), site("rooms.ship.lit", [peer("rooms.lit", &["hq.lit"])]));
     sites.add(ROOM, federated(Some(Uplink::to(PEER.parse().unwrap()))), push_site());
     sites
 }
 
-fn acknowledge(room: &mut RoomHarness, from: &str, id: &str) {
+pub(super) fn acknowledge(room: &mut RoomHarness, from: &str, id: &str) -> Effects {
     room.send_message(
         from,
         &format!("<reactions xmlns='{}' id='{id}'><reaction>✅</reaction></reactions>", ns::REACTIONS),
-    );
+    )
 }
 
 #[test]
@@ -59,11 +59,10 @@ fn restart_repeats_the_first_attempt_as_soon_as_the_accounts_are_known() {
 #[test]
 fn repeat_has_the_current_text_and_recipients() {
     let (mut room, id) = paged_room(0);
-    acknowledge(&mut room, BOB, &id);
     write(&mut room, BOB, "forged", &replace("fire"));
     write(&mut room, BOB, "removed", &retract(&id));
     room.restart();
-    assert_eq!(pushed(&room.advance(MINUTE)), "lisa mia: fire");
+    assert_eq!(pushed(&room.advance(MINUTE)), "bob lisa mia: fire");
     assert_eq!(pushed(&write(&mut room, ALICE, "smoke", &(replace("fire") + URGENT))), "");
     room.declare(RoomConfig { members_only: true, ..config() });
     room.restart();
@@ -141,8 +140,9 @@ fn first_late_message_notifies_at_once_and_the_others_share_its_repeats() {
     assert_eq!(pushed(&effects), "alice bob lisa mia: fire 0");
     acknowledge(&mut room, BOB, "fire 99");
     let effects = room.advance(MINUTE);
-    assert_eq!(pushed(&effects), "bob: fire 98 (31); alice lisa mia: fire 99 (32)");
-    let earlier = &requests(&effects)[0].earlier;
+    assert_eq!(pushed(&effects), "alice lisa mia: fire 99; alice bob lisa mia: fire 98 (31)");
+    assert!(!requests(&effects)[0].notification.is_urgent);
+    let earlier = &requests(&effects)[1].earlier;
     assert_eq!((earlier.len(), &*earlier[0].text, earlier[0].count), (30, "fire 97", 30));
     assert_eq!(pushed(&post(&mut room, "siren", "flood", true)), "alice bob lisa mia: flood");
 }

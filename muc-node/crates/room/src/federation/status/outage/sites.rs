@@ -1,8 +1,9 @@
 //! The current state of each site that shares the room.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use jid::BareJid;
 use warren_federation::outage::{Connection, Fault};
 use warren_model::PeeringState;
 
@@ -35,8 +36,11 @@ impl SiteState {
     }
 }
 
-/// The states by domain. `indirect` holds the sites behind the peers.
-pub(crate) fn site_states<'a>(room: &'a Room, indirect: &'a BTreeSet<Arc<str>>) -> BTreeMap<&'a str, SiteState> {
+/// The states by domain. `indirect` holds the sites behind the peers, each with those peers.
+pub(crate) fn site_states<'a>(
+    room: &'a Room,
+    indirect: &'a BTreeMap<Arc<str>, Vec<BareJid>>,
+) -> BTreeMap<&'a str, SiteState> {
     let mut sites: BTreeMap<_, _> = room.info.policy().permitted_sites().map(|site| (site, SiteState::Idle)).collect();
     let trackers = &room.federation.outages.trackers;
     let peers = room.federation.peerings().map(|(peer, peering)| {
@@ -59,9 +63,13 @@ pub(crate) fn site_states<'a>(room: &'a Room, indirect: &'a BTreeSet<Arc<str>>) 
         let known = sites.entry(remote.domain().as_str()).or_insert(state);
         *known = state.max(*known);
     }
-    for site in indirect {
-        let known = sites.entry(site).or_insert(SiteState::Indirect);
-        *known = SiteState::Indirect.max(*known);
+    let is_down = |peer: &BareJid| sites.get(peer.domain().as_str()).is_some_and(|state| *state >= SiteState::Refused);
+    let cut_off: Vec<_> = indirect.values().map(|relays| relays.iter().all(is_down)).collect();
+    for (site, is_cut_off) in indirect.keys().zip(cut_off) {
+        let known = sites.entry(site).or_insert(SiteState::Idle);
+        if *known == SiteState::Idle {
+            *known = if is_cut_off { SiteState::Unreachable } else { SiteState::Indirect };
+        }
     }
     // An unused standby is omitted from the sites that users see.
     sites.retain(|site, state| match room.info.site().peers.get(*site) {

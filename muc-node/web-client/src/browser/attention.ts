@@ -1,0 +1,1 @@
+export const hasAttention = () => !document.hidden && document.hasFocus();

@@ -1,0 +1,103 @@
+// The mentions of the user in rooms that are not in the user's list.
+//
+// A room notifies the account of each once. The client then stores the message's id in the room's read state, which all
+// devices share, and reads the text from the room's archive.
+import { retractItem } from "../xmpp/account";
+import { readArchive } from "../xmpp/archive";
+import { fetchRoomInfo } from "../xmpp/discovery";
+import type { Entry } from "../xmpp/entry";
+import { Failure, ignoreFailure } from "../xmpp/link";
+import * as ns from "../xmpp/ns";
+import { localpart } from "../xmpp/stanza";
+import { parseReadState, publishReadState, type ReadState } from "../xmpp/unread";
+import { alertOf } from "./alerts";
+import type { Context } from "./context";
+import { labelOf } from "./people";
+
+/** Any user can create rooms, and their read states count towards the account's limit. The oldest mention makes way. */
+const MAX_MENTIONS = 50;
+
+export interface OutsideMention {
+  room: string;
+  id: string;
+  roomName?: string;
+  entry?: Entry;
+}
+
+export class OutsideMentions {
+  /** Oldest first. */
+  all: OutsideMention[] = [];
+
+  constructor(private readonly context: Context) {}
+
+  /** Takes the stored state of a room. Only a room that the user has never read has a state without a position. */
+  adopt(room: string, { position, unseen }: ReadState) {
+    const known = this.#of(room);
+    const stored = position ? [] : [...unseen.keys()].map((id) => known.find((it) => it.id === id) ?? { room, id });
+    this.all = [...this.all.filter((mention) => mention.room !== room), ...stored];
+    for (const mention of stored) void this.#load(mention);
+    this.context.changed();
+  }
+
+  /** Forgets a room without changing its stored state. */
+  forget(room: string) {
+    this.adopt(room, parseReadState());
+  }
+
+  /** Handles a room's notification. A live one also alerts the user. */
+  async receive(room: string, id: string, isLive: boolean) {
+    if (this.#of(room).some((known) => known.id === id)) return;
+    const mention: OutsideMention = { room, id };
+    const [oldest] = this.all.push(mention) > MAX_MENTIONS ? this.all : [];
+    if (oldest) this.dismiss(oldest);
+    this.#publish(room);
+    await this.#load(mention);
+    const { entry, roomName: name = "" } = mention;
+    if (!entry || !isLive) return;
+    const { account, directory, preferences } = this.context;
+    const author = labelOf(directory.person(entry.jid, entry.nick));
+    const alert = alertOf(entry, { room, name, author }, ({ jid }) => jid === account.jid);
+    this.context.alert(alert, () => preferences.notify[room] !== "none");
+  }
+
+  dismiss({ room, id }: OutsideMention) {
+    this.all = this.all.filter((other) => other.room !== room || other.id !== id);
+    this.#publish(room);
+  }
+
+  #of(room: string) {
+    return this.all.filter((mention) => mention.room === room);
+  }
+
+  #publish(room: string) {
+    const { link } = this.context;
+    const unseen = new Map(this.#of(room).map(({ id }) => [id, ""]));
+    const request =
+      unseen.size > 0
+        ? publishReadState(link, room, { ...parseReadState(), unseen })
+        : retractItem(link, ns.DISPLAYED, room);
+    request.catch(ignoreFailure);
+    this.context.changed();
+  }
+
+  /** Drops a message that has been removed, or that the user may no longer read. */
+  async #load(mention: OutsideMention) {
+    const { link } = this.context;
+    const { room, id } = mention;
+    if (mention.entry) return;
+    try {
+      const [{ entries }, info] = await Promise.all([
+        readArchive(link, room, { before: "" }, 1, { FORM_TYPE: [ns.MAM], ids: [id] }),
+        fetchRoomInfo(link, room),
+      ]);
+      mention.roomName = info.name || localpart(room);
+      mention.entry = entries.find((entry) => entry.id === id && !entry.removal);
+    } catch (error) {
+      // The next connection tries again.
+      if (error instanceof Failure && error.temporary) return;
+      ignoreFailure(error);
+    }
+    if (!mention.entry) this.dismiss(mention);
+    this.context.changed();
+  }
+}
