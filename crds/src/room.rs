@@ -101,6 +101,10 @@ pub struct FederatedRoomSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub bookmark: Option<bool>,
 
+    /// Like bookmark, but an open room appears for every account, on this site and on each site that has a copy. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bookmark_for_everybody: Option<bool>,
+
     /// HTTP endpoints that post messages to the room. They require spec.clients in the MucService. At most 16 entries.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16))]

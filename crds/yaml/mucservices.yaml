@@ -381,7 +381,9 @@ spec:
                     nullable: true
                     type: boolean
                   loginTimeout:
-                    description: The time that a connection has to log in. 1s to 10m. Default 30s.
+                    description: >-
+                      The time that a connection has to log in, without the time that it waits for
+                      the node. 1s to 10m. Default 30s.
                     maxLength: 32
                     maximum: 0.0
                     minimum: 0.0
@@ -521,6 +523,14 @@ spec:
                         - key
                         - name
                         type: object
+                      contact:
+                        description: |-
+                          The address at which a Web Push service can reach you, such as mailto:ops@example.org or https://example.org.
+                          Apple refuses private names. Default: https://warren.chat.
+                        maxLength: 256
+                        minLength: 1
+                        nullable: true
+                        type: string
                       ntfy:
                         description: The ntfy server that users may subscribe to. It needs no Internet access.
                         nullable: true

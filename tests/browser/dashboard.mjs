@@ -61,9 +61,9 @@ async function screenshot(name, scheme = "light") {
 }
 
 async function healthy() {
-  await shows("#sites .peer", peer, "Joined", "No backlog");
+  await shows("#sites .peer", peer, "Connected", "No backlog");
   await shows("#verdict", "Healthy");
-  await shows("#peerings tr", peer, "Joined");
+  assert.equal(await page.$eval("#peerings", (table) => table.checkVisibility()), false);
   await shows("#connection", "Live");
   assert.equal(await page.$("#problems li"), null);
   assert.equal(await page.$("#lost p"), null);
@@ -105,11 +105,10 @@ const steps = {
   },
 
   async outage() {
-    await shows("#verdict", "Users are affected");
+    await shows("#verdict", "Working", "Cannot reach 1 site");
     await shows("#problems li", "PeerUnreachable", peer, "Remedy");
     await shows("#sites .peer", peer, "Backlog");
     await shows("#sites .peer .link.error");
-    await shows("#peerings .badge:not(.ok)");
     await screenshot("outage", "dark");
     await screenshot("outage");
   },
@@ -138,8 +137,8 @@ const steps = {
         return Response.json([{ status }]);
       };
     }, original);
-    await shows("#sites", "20 Offline", "1 Joined, with problems", "79 Joined");
-    await shows("#peers tbody tr:first-child", "ship80", "Offline", "1.2.3");
+    await shows("#sites", "20 Unreachable", "1 Connected, with problems", "79 Connected");
+    await shows("#peers tbody tr:first-child", "ship80", "Unreachable", "1.2.3");
     assert.equal((await page.$$("#problems li")).length, 1);
     await screenshot("fleet");
     await page.type("#peers input", "StoreFull");

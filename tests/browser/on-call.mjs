@@ -15,7 +15,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "./chat/inspect.mjs";
 import { options } from "./chat/options.mjs";
 import { until } from "./chat/site.mjs";
-import { enter, freePort, invite, pair, removeSites, root, signUp, Site } from "./guide.mjs";
+import { closeDialog, freePort, invite, pair, removeSites, root, signUp, Site } from "./guide.mjs";
 import { run } from "./web-client.mjs";
 
 /** @typedef {import("./web-client.mjs").Visitor} Visitor */
@@ -98,6 +98,14 @@ async function createRoom(owner, name, access) {
   return /room=([^@%]+)/.exec(owner.page.url())?.[1] ?? assert.fail(owner.page.url());
 }
 
+/** @type {(user: Visitor, site: Site, localpart: string) => Promise<void>} */
+async function join(user, site, localpart) {
+  const room = `${localpart}@rooms.${site.domain}`;
+  await user.page.goto(`${site.url}/chat#room=${room}`);
+  await user.press(".entrance button", "Join");
+  await user.waitForRoom(room);
+}
+
 /** @type {(admin: Visitor, room: string, urgent: string) => Promise<string>} Returns the URL. */
 async function createWebhook(admin, room, urgent) {
   await admin.page.goto(`${hq.url}/admin/webhooks`);
@@ -153,8 +161,15 @@ async function story(visitor) {
   const bobsPhone = await subscribePhone(bob, ship);
   const room = await createRoom(omar, "Pumps", "all-sites");
   await until("the ship has the room", async () => (await ship.command("rooms")).includes(room));
-  await bob.press(".sidebar [href='#page=directory']");
-  await enter(bob, `${room}@rooms.${ship.domain}`);
+  await join(bob, ship, room);
+  await until("the hub lists Tina", async () => {
+    await omar.press(".sidebar button", "New conversation");
+    await omar.fill("dialog input", "Berg");
+    await omar.waitFor("dialog :is(li, .empty)");
+    const isListed = (await omar.texts("dialog li")).join().includes("Tina");
+    await closeDialog(omar);
+    return isListed;
+  });
   await omar.write("@Tina Berg has the spare key.");
   await omar.waitFor(".notice", "is not in this room");
   await inspect(omar, "on-call-hint");
@@ -184,8 +199,7 @@ async function story(visitor) {
   await inspect(tina, "on-call-inbox");
   await tina.press(".inbox .acknowledge");
   await tina.waitForNo(".inbox .acknowledge");
-  await alice.page.goto(`${hq.url}/chat#page=directory`);
-  await enter(alice, `${room}@rooms.${hq.domain}`);
+  await join(alice, hq, room);
   await alice.waitFor("article", "Acknowledged by Tina Berg");
   await inspect(alice, "on-call-acknowledged");
   await tina.page.goto("about:blank");

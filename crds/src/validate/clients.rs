@@ -227,10 +227,12 @@ pub(super) fn room(
     finding: &mut Findings,
 ) -> RoomClients {
     let bookmark = spec.bookmark.unwrap_or_default();
+    let bookmark_for_everybody = spec.bookmark_for_everybody.unwrap_or_default();
     if host.is_some_and(|host| host.spec.clients.is_none()) {
         let fields = [
             ("spec.groups", !spec.groups.is_empty()),
             ("spec.bookmark", bookmark),
+            ("spec.bookmarkForEverybody", bookmark_for_everybody),
             ("spec.webhooks", !spec.webhooks.is_empty()),
         ];
         for (field, _) in fields.into_iter().filter(|(_, given)| *given) {
@@ -245,7 +247,8 @@ pub(super) fn room(
     }
     RoomClients {
         groups: groups(&spec.groups, finding),
-        bookmark,
+        bookmark: bookmark || bookmark_for_everybody,
+        bookmark_for_everybody,
         webhooks: webhooks(&spec.webhooks, ns, secrets, finding),
     }
 }

@@ -44,9 +44,9 @@ async fn invited_offline_and_revoked_sites_have_their_own_states_and_remedies() 
     fleet.cut(HUB, SHIP);
     // The invited sites have been absent for longer by then.
     for (site, peer) in [(hub, "ship"), (ship, "hq")] {
-        let text =
-            site.wait_for_finding("status", &format!("PeerUnreachable (rooms.{peer}.lit): last connected at 2")).await;
-        assert!(text.contains(" is Offline, last connected at 2") && !text.contains("peer join"), "{text}");
+        let text = site.wait_for_finding("status", &format!("PeerUnreachable: no stream to rooms.{peer}.lit")).await;
+        assert!(text.contains(&format!("× rooms.{peer}.lit is Unreachable, last connected ")), "{text}");
+        assert!(text.matches('×').count() == 1 && !text.contains("peer join"), "{text}");
     }
     let text = hub.run("status").await.out;
     assert!(text.contains("✓ rooms.tug.lit is Invited: its code expires on 2"), "{text}");

@@ -14,7 +14,7 @@ const PAGE_TIMEOUT_MS = 3000;
 
 async function install() {
   const cache = await caches.open(CACHE);
-  await cache.addAll([PAGE, "/static/icon.svg", "/static/icon-192.png", ...ASSETS]);
+  await cache.addAll([PAGE, "/static/icon.svg", ...ASSETS]);
   const translation = TRANSLATIONS[LANGUAGE];
   if (translation) await cache.add(translation);
   // During a rolling upgrade, the page can come from another release. The browser retries a failed installation.

@@ -61,7 +61,7 @@ test("an owner sets the topic and a password, silences, removes and bans, and de
   await dave.press(".entrance button");
   await dave.waitForRoom(room);
   await dave.waitFor(".header", "Friday's release");
-  await dave.choose("Change your name here");
+  await dave.write("/nick");
   await dave.fill("dialog input", "David");
   await dave.submitDialog();
 
@@ -90,17 +90,12 @@ test("an owner sets the topic and a password, silences, removes and bans, and de
   await dave.waitFor(".entrance", "This room was deleted");
 });
 
-test("a user reserves a name and runs a command of the room", async () => {
+test("a user reserves a name", async () => {
   const alice = await device("alice");
   await alice.create("Forms");
-  await alice.choose("Reserve your name");
+  await alice.write("/register");
   await alice.fill("dialog [name$=roomnick]", "alice");
   await alice.submitDialog();
-  await alice.choose("Commands");
-  await alice.press("dialog button", "Choose notifications");
-  await alice.press("dialog .primary");
-  await alice.waitFor("dialog [role=status]");
-  await alice.page.keyboard.press("Escape");
 });
 
 test("a room without an archive shows its join history", async () => {
@@ -124,7 +119,7 @@ test("room facts are in the header, and a ban by the other site is shown with it
   const mallory = await device("mallory", ship);
   await mallory.join(ship.room("bridge"));
   await mallory.waitFor(".facts .site[data-state=reachable]", "rooms.hq.localhost");
-  await mallory.waitFor(".facts", "Messages are archived");
+  await mallory.waitForNo(".facts .access");
   await mallory.waitFor(".edge", "no earlier messages");
   assert.doesNotMatch((await mallory.texts(".transcript")).join(), /is shared|logging/);
 

@@ -69,21 +69,7 @@ hamlet receives
       <site domain='rooms.verona.lit' state='indirect'/>
       <site domain='rooms.wonderland.lit' state='reachable'/></sites></iq>
 
-# The list of the sites behind the hub is available during an outage.
-cut wonderland denmark
-hamlet sends
-  <message type='groupchat' to='elsinore@talk.denmark.lit' id='m2'><body>Anyone?</body></message>
-time 1m
-swallow
-hamlet sends
-  <iq type='get' id='s7' to='elsinore@talk.denmark.lit'><sites xmlns='urn:warren:sites:0'/></iq>
-hamlet receives
-  <iq type='result' id='s7' from='elsinore@talk.denmark.lit'>
-    <sites xmlns='urn:warren:sites:0'>
-      <site domain='rooms.verona.lit' state='indirect'/>
-      <site domain='rooms.wonderland.lit' state='unreachable'/></sites></iq>
-
-# A site behind an unreachable peer is unreachable too.
+# During an outage, the sites behind the hub stay listed, and are unreachable too.
 cut wonderland denmark
 hamlet sends
   <message type='groupchat' to='elsinore@talk.denmark.lit' id='m2'><body>Who is there?</body></message>

@@ -151,6 +151,12 @@ spec:
                   Default false.
                 nullable: true
                 type: boolean
+              bookmarkForEverybody:
+                description: >-
+                  Like bookmark, but an open room appears for every account, on this site and on
+                  each site that has a copy. Default false.
+                nullable: true
+                type: boolean
               config:
                 description: The room's access, moderation and history settings.
                 nullable: true

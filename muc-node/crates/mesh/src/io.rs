@@ -64,6 +64,9 @@ pub enum Input {
     /// Requests a new read of the shard owners from the store. The caller sends it on any sign that a shard has a new
     /// owner, such as a newer ownership epoch.
     RefreshView,
+    /// Like [`Input::RefreshView`], but the result is published even if it is unchanged. The caller waits for it to learn
+    /// that a node does not exist.
+    ConfirmView,
     /// The complete set of other nodes to which this node currently has a mesh connection. When this node
     /// rebalances its shards, it moves them only to these nodes. After losing a connection, send this input before any
     /// [`Input::Refused`] for that node.

@@ -23,7 +23,7 @@ use crate::{Action, DeadNode, HeartbeatOutcome, Input, Lease, NodeHeartbeat, Ste
 #[derive(Clone, Debug)]
 enum PendingRequest {
     /// A read of the nodes and shard owners. `outdated` is set if this node finishes moving shards to another node
-    /// during the read. The result may then still show this node as their owner.
+    /// during the read, or gets [`Input::ConfirmView`]. The result may then show an earlier state.
     Read {
         outdated: bool,
     },
@@ -172,6 +172,14 @@ impl Member {
                 self.view_stale = true;
             }
             Input::RefreshView => self.view_stale = true,
+            Input::ConfirmView => {
+                // An earlier read may lack a node that has just started.
+                if let Some(PendingRequest::Read { outdated }) = &mut self.pending {
+                    *outdated = true;
+                }
+                self.force_publish = true;
+                self.view_stale = true;
+            }
             Input::Ready(nodes) => {
                 self.suspicions.withdraw_reports(&nodes);
                 self.view_stale |= nodes.iter().any(|node| !self.ready.contains(node));

@@ -74,7 +74,7 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
             node.service.observe_effects(&jid, &effects, &node.host, &mut node.egress);
             for effect in effects {
                 if let Effect::Out(Output::Group { remote, change, .. }) = &effect {
-                    node.direct.observe_group((&jid, remote), change, &mut node.cluster, now.mono, &mut node.requests);
+                    node.direct.observe_group((&jid, remote), change, now.mono, &mut node.requests);
                 }
                 match effect {
                     Effect::Out(output) => node.egress.release(room, &jid, at, output, now),

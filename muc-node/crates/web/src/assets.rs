@@ -53,7 +53,6 @@ pub(super) async fn builtin(
         "chat.js" => ("text/javascript; charset=utf-8", include_bytes!("static/chat.js")),
         "icon.svg" => ("image/svg+xml", include_bytes!("static/icon.svg")),
         "icon-192.png" => ("image/png", include_bytes!("static/icon-192.png")),
-        "icon-512.png" => ("image/png", include_bytes!("static/icon-512.png")),
         "login.js" => ("text/javascript; charset=utf-8", include_bytes!("static/login.js")),
         "pages.css" => ("text/css; charset=utf-8", include_bytes!("static/pages.css")),
         "times.js" => ("text/javascript; charset=utf-8", include_bytes!("static/times.js")),

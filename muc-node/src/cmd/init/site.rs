@@ -104,9 +104,8 @@ kind: FederatedRoom
 metadata: {{name: "{room}"}}
 spec:
   serviceRef: {{name: chat}}
-  # The room is in the room list of everybody on this site, so its urgent messages reach them.
-  bookmark: true
-  affiliations: {{entries: [{{jid: "{domain}", affiliation: Member}}]}}
+  # The room is in the room list of everybody on the sites that share it, so its urgent messages reach them.
+  bookmarkForEverybody: true
   # Each message shows the account that wrote it.
   config: {{anonymity: NonAnonymous}}
   # The sites that you invite to this room learn its users' addresses. Add allSites: true for every site.

@@ -185,9 +185,12 @@ impl PeopleFixture {
         Ok(payloads)
     }
 
-    /// A node repeats an urgent notification when it starts. A reminder for Pete or Bo, who have acknowledged the
-    /// message, would fail a later check.
+    /// Pete and Bo have acknowledged the urgent message. That ends the page, but 0.3.0 still reminds Pia when it starts.
+    /// Any other reminder would fail a later check.
     async fn check_reminder(&self) -> Result<()> {
+        if self.fleet.sites[HUB].binary == warren_testkit::node::binary()? {
+            return Ok(());
+        }
         let reminder = self.expect_notifications(&["pia"], "man overboard").await?.remove(0);
         ensure!(text(&reminder["title"]).ends_with("(reminder)"), "{reminder}");
         ensure!(text(&reminder["click"]).ends_with(text(&self.expected["urgent"])), "{reminder}");

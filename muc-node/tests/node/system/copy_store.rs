@@ -43,6 +43,8 @@ async fn paired_sites_continue_on_postgres_after_a_stop_or_a_crash() -> Result<(
     ship.say("moved").await;
     for site in [&*hub, &*ship] {
         site.expect_once("ops", &["anchor", "bell", "owed", "moved"]).await;
+        // The rooms still list sessions of the earlier process. Output that waits for it would delay every join.
+        assert!(!site.node().log().contains("does not respond to pings"));
     }
     assert_eq!(search_in(&mut hub.login("bob").await?, &hub.room("ops"), "bell", "").await?, ["bell"]);
     assert!(files::download(&url, TIMEOUT).await? == content);

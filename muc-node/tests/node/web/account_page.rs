@@ -34,12 +34,12 @@ async fn password_change_needs_the_current_one_and_ends_only_the_other_sessions(
 async fn name_and_avatar_reach_the_clients() {
     let site = WebSite::on_loopback("").await;
     let cookie = site.log_in().await;
-    for form in ["name=+", "name=a%E2%80%AEb", &format!("name={}", "x".repeat(65)), "avatar=YWJj", "avatar=/9j/!"] {
+    for form in ["name=+", "name=%E2%80%AE", &format!("name={}", "x".repeat(65)), "avatar=YWJj", "avatar=/9j/!"] {
         assert_eq!(submit(site.addr, "/account", &cookie, form).await.status, 400, "{form}");
     }
     assert_eq!(submit(site.addr, "/account", &cookie, &"x".repeat(65 << 10)).await.status, 413);
     let image = format!("/9j/{}", "A".repeat(20 << 10));
-    for form in ["name=Ann+%3Cb%3E", &format!("avatar={image}")] {
+    for form in ["name=Ann+%E2%80%AE%3Cb%3E", &format!("avatar={image}")] {
         assert_eq!(submit(site.addr, "/account", &cookie, form).await.status, 303);
     }
     assert_eq!(site.get("/session", &cookie).await.json()["nick"], "Ann <b>");

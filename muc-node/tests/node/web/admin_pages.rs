@@ -246,7 +246,7 @@ async fn invitation_names_a_damaged_link_a_lookalike_and_inherited_memberships()
     let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
     sam.send(&format!("<iq xmlns='jabber:client' type='set' id='configure' to='{room}'>{query}</iq>")).await;
     assert!(sam.expect("'configure'").await.contains("type='result'"));
-    site.ok("account delete sam").await;
+    site.ok("account delete sam --yes").await;
     assert!(invite("user=sam").await.body.contains("already a member of 1 room"));
 }
 

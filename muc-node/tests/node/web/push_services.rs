@@ -151,23 +151,19 @@ async fn retry_is_dropped_if_the_account_was_disabled_meanwhile() {
 async fn refusals_and_redirects_are_final_and_only_404_and_410_end_the_subscription() {
     let service = PushService::start().await;
     let redirect = Response::Redirect(format!("{}/push/secret-path", service.origin()));
-    let push = PushSite::with_browser(&service, "").await;
-    for (i, (response, outcome, count)) in [
-        (Response::Status(413), "refused", 1),
-        (redirect, "refused", 2),
-        (Response::RetryAfter(3600), "expired", 1),
-        (Response::Status(404), "gone", 1),
-        (Response::Status(410), "gone", 2),
-    ]
-    .into_iter()
-    .enumerate()
-    {
+    for (response, outcome) in [
+        (Response::Status(413), "refused"),
+        (redirect, "refused"),
+        (Response::RetryAfter(3600), "expired"),
+        (Response::Status(404), "gone"),
+        (Response::Status(410), "gone"),
+    ] {
+        // One site would combine this many pages.
+        let push = PushSite::with_browser(&service, "").await;
         service.respond(response);
-        push.subscribe(&service.subscription("secret-path")).await;
-        let text = format!("alert {i}");
-        push.page(&text).await;
-        assert_eq!(service.next().await.payload["text"], text);
-        push.await_count("web_push", outcome, count).await;
+        push.page("brake failed").await;
+        assert_eq!(service.next().await.payload["text"], "brake failed");
+        push.await_count("web_push", outcome, 1).await;
         assert_eq!(push.site.get("/session", &push.cookie).await.json()["push"]["subscribed"], outcome != "gone");
     }
 }

@@ -371,7 +371,7 @@ impl MemorySite {
                 let to = running.nodes.iter().position(|node| node.incarnation == to);
                 return Ok(to.map(|to| (to, Input::Frame(me, frame))));
             }
-            Request::Member(MemberInput::RefreshView) => Input::View(self.view()?),
+            Request::Member(MemberInput::RefreshView | MemberInput::ConfirmView) => Input::View(self.view()?),
             Request::Link(_) | Request::Member(MemberInput::Home(_)) | Request::Reports { .. } => return Ok(None),
             Request::Member(input) => {
                 bail!("{}: membership is fixed in memory, but the node requested {input:?}", self.domain)

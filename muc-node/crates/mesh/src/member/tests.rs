@@ -52,6 +52,10 @@ fn view_is_read_on_refresh_or_new_node_and_published_when_changed() {
     assert_eq!(member.poll(ms(1100)), Some(Action::ReadView));
     member.handle(Input::View(view(&[ME], Some(ME))), ms(1101));
     assert_eq!(member.poll(ms(1101)), None, "an unchanged view is not published");
+    member.handle(Input::ConfirmView, ms(1200));
+    assert_eq!(member.poll(ms(1200)), Some(Action::ReadView));
+    member.handle(Input::View(view(&[ME], Some(ME))), ms(1201));
+    assert!(matches!(member.poll(ms(1201)), Some(Action::PublishView { .. })));
     assert_eq!(member.poll(ms(2000)), Some(Action::Heartbeat));
     member.handle(heartbeat_response(ms(2000), &[ME, OTHER]), ms(2001));
     assert_eq!(member.poll(ms(2001)), Some(Action::ReadView));

@@ -284,6 +284,9 @@ pub struct RoomClients {
     pub groups: BTreeMap<Box<str>, Affiliation>,
     /// The room appears in the bookmarks of its members.
     pub bookmark: bool,
+    /// Extends `bookmark` to every account, if the room is open.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub bookmark_for_everybody: bool,
     /// The room's webhooks, by name.
     pub webhooks: BTreeMap<Box<str>, Webhook>,
 }

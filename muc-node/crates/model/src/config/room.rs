@@ -199,7 +199,7 @@ impl RoomConfig {
         let wanted = match self.owners.user_created {
             Some(_) => self.owners.bookmark?,
             None if !self.clients.bookmark => return None,
-            None if self.is_for_all_sites() => BookmarkFor::Everybody,
+            None if self.is_for_all_sites() || self.clients.bookmark_for_everybody => BookmarkFor::Everybody,
             None => BookmarkFor::Members,
         };
         Some(if self.members_only || self.password.is_some() { BookmarkFor::Members } else { wanted })

@@ -125,7 +125,6 @@ impl DirectState {
         &mut self,
         (room, remote): (&BareJid, &str),
         change: &GroupChange,
-        cluster: &mut ClusterState,
         now: Duration,
         requests: &mut Vec<Request>,
     ) {
@@ -140,7 +139,7 @@ impl DirectState {
                 self.orphans.insert(room.clone(), session.clone(), now);
             }
             if matches!(change, GroupChange::Reset(_)) && self.switch.verify(room, session, self.is_standalone, now) {
-                cluster.request_view(requests);
+                requests.push(Request::Member(warren_mesh::Input::ConfirmView));
             }
         }
     }

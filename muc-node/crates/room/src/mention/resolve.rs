@@ -24,6 +24,8 @@ const RECENT_MESSAGES: usize = 50;
 const MAX_USER_NAME_TOKENS: usize = 8;
 /// Limits the addresses and recent authors that are tried for one message.
 const MAX_LOOKUPS: usize = 8192;
+/// Limits the passes over all display names for one message.
+const MAX_NAME_SEARCHES: usize = 8;
 
 /// Orders the meanings of one name, from the least to the most likely.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -40,11 +42,12 @@ pub(super) struct Resolver<'a> {
     view: RoomView<'a>,
     source: Source<'a>,
     lookups: usize,
+    name_searches: usize,
 }
 
 impl<'a> Resolver<'a> {
     pub(super) fn new(view: RoomView<'a>, source: Source<'a>) -> Self {
-        Self { view, source, lookups: 0 }
+        Self { view, source, lookups: 0, name_searches: 0 }
     }
 
     /// Resolves a user's JID, or an occupant JID in this room or in a room of another site.
@@ -77,10 +80,14 @@ impl<'a> Resolver<'a> {
             return nick.map(|(len, user)| (len, Mention { user: Some(user), ..Mention::default() }));
         }
         self.lookups += RECENT_MESSAGES;
-        let mut meanings = if self.view.info.is_non_anonymous() { self.user_names_at(text) } else { Vec::new() };
+        let mut meanings = Vec::new();
+        if self.view.info.is_non_anonymous() {
+            meanings = [self.user_names_at(text), self.display_names_at(text)].concat();
+        }
         meanings.extend(nick.map(|(len, user)| (len, Rank::Nick, user)));
         meanings.extend(self.recent_author_at(text).map(|(len, user)| (len, Rank::RecentAuthor, user)));
         meanings.sort();
+        meanings.dedup();
         let (len, rank, user) = meanings.pop()?;
         let is_unique = meanings.last().is_none_or(|other| (other.0, other.1) != (len, rank));
         let by_address = !matches!(rank, Rank::Nick | Rank::RecentAuthor);
@@ -145,6 +152,30 @@ impl<'a> Resolver<'a> {
                 let full_name =
                     if let Lookup::Found(name) = self.look_up(&user) { match_name(text, name) } else { None };
                 meanings.push((len.max(full_name.unwrap_or(0)), rank, user));
+            }
+        }
+        meanings
+    }
+
+    /// The listed people whose whole display name starts `text`, whatever their user names are.
+    fn display_names_at(&mut self, text: &str) -> Vec<(usize, Rank, BareJid)> {
+        self.name_searches += 1;
+        if self.name_searches > MAX_NAME_SEARCHES {
+            return Vec::new();
+        }
+        // Nearly all names differ in their first letter, which is cheap to compare.
+        let initial = |text: &str| text.bytes().next().filter(u8::is_ascii).map(|byte| byte.to_ascii_lowercase());
+        let may_match = |name: &str| initial(name).zip(initial(text)).is_none_or(|(a, b)| a == b);
+        let mut meanings = Vec::new();
+        for list in self.view.info.site().people.sites.values() {
+            for (user, name) in list.names.people().filter(|(_, name)| may_match(name)) {
+                if let Some(len) = match_name(text, name)
+                    && let Ok(user) = BareJid::new(&format!("{user}@{}", list.header.users))
+                    && matches!(self.look_up(&user), Lookup::Found(_))
+                    && let Some(rank) = self.rank(&user)
+                {
+                    meanings.push((len, rank, user));
+                }
             }
         }
         meanings

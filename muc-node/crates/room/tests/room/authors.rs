@@ -79,5 +79,6 @@ fn lost_list_of_indirect_sites_is_requested_again_and_stored() {
     sites.wait(5);
     sites.rooms[SHIP].restart();
     let output = sites.rooms[SHIP].send_iq(&user(SHIP), "get", query).sent().concat();
-    assert!(output.contains("domain='rooms.s2.lit' state='indirect'") && !output.contains("partial"), "{output}");
+    // The hub has not reconnected yet, and the site behind it has its state.
+    assert!(output.contains("domain='rooms.s2.lit' state='unreachable'") && !output.contains("partial"), "{output}");
 }

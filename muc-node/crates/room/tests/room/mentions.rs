@@ -43,7 +43,7 @@ fn room(anonymity: Anonymity) -> RoomHarness {
     let members = MEMBERS.map(|(name, _)| (format!("{name}@hq.lit").parse().unwrap(), Affiliation::Member));
     let mut config = RoomConfig { anonymity, affiliations: members.into(), ..RoomConfig::default() };
     config.clients.webhooks.insert("ci".into(), Webhook { nick: "CI".into(), token_sha256: [0; 32], urgent: None });
-    let people = people(&[("hq.lit", "olga", ""), ("ship.lit", "bob", "")]);
+    let people = people(&[("hq.lit", "olga", "Helga Berg"), ("ship.lit", "bob", "")]);
     let site = Site { home_domains: ["hq.lit".into()].into(), people, ..site("rooms.lit", []) };
     let mut room = RoomHarness::new(ROOM, config, site);
     for (name, nick) in MEMBERS {
@@ -139,7 +139,7 @@ fn only_an_account_that_can_read_the_room_is_mentioned() {
     let mut room = room(Anonymity::NonAnonymous);
     assert_eq!(shown(&write(&mut room, "1", "@olga @olag @bob", "")), ["jid='olga@hq.lit' begin='0' end='5'"]);
     room.join("guest-1@hq.lit/r", "Guest");
-    assert!(shown(&room.send_message("guest-1@hq.lit/r", "<body>@olga</body>")).is_empty());
+    assert!(shown(&room.send_message("guest-1@hq.lit/r", "<body>@olga @Helga Berg</body>")).is_empty());
 
     let effects = write(&mut room, "2", "@ben", &reference("ben@ship.lit", 1, 4));
     assert!(shown(&effects).is_empty() && notified(&effects).is_empty());
@@ -148,6 +148,13 @@ fn only_an_account_that_can_read_the_room_is_mentioned() {
     room.join("ben@hq.lit/r", "ben");
     room.declare(RoomConfig { members_only: true, ..room.room.config().clone() });
     assert!(shown(&room.send_message("ben@hq.lit/r", "<body>@olga</body>")).is_empty());
+}
+
+#[test]
+fn display_name_mentions_an_outsider_only_in_a_non_anonymous_room() {
+    let mentions = |anonymity| shown(&write(&mut room(anonymity), "1", "@helga berg, not Helga Berg or @Helga", ""));
+    assert_eq!(mentions(Anonymity::NonAnonymous), ["jid='olga@hq.lit' begin='0' end='11'"]);
+    assert!(mentions(Anonymity::SemiAnonymous).is_empty());
 }
 
 #[test]

@@ -84,7 +84,7 @@ stories! {
         announcement_appears_as_a_notice,
         private_room_admits_a_colleague,
         owner_sets_the_topic_and_a_password,
-        user_reserves_a_name_and_runs_a_command,
+        user_reserves_a_name,
         room_without_an_archive_shows_its_join_history,
         ban_by_the_other_site_is_shown_with_its_reason,
         reports_an_unknown_invitee,

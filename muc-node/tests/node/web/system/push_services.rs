@@ -15,16 +15,22 @@ use crate::web::push_services::{BRIDGE, PushSite};
 const TEXT: &str = "Bremse ausgefallen: Öl \"leer\" 🚢";
 
 #[tokio::test]
-async fn ntfy_with_the_access_control_of_the_manual_delivers_an_urgent_message() {
+async fn ntfy_with_the_settings_of_the_manual_serves_an_office_and_delivers_a_page() {
     let manual = include_str!("../../../../../docs/notifications.md");
-    let ntfy =
-        Ntfy::start_with(Ipv4Addr::LOCALHOST, "auth-file: DIR/user.db\nauth-default-access: deny-all").await.unwrap();
+    let settings =
+        manual.lines().map(str::trim).filter(|line| line.starts_with("auth-") || line.starts_with("visitor-"));
+    let settings = settings.collect::<Vec<_>>().join("\n").replace("/var/lib/ntfy", "DIR");
+    let ntfy = Ntfy::start_with(Ipv4Addr::LOCALHOST, &settings).await.unwrap();
     let mut output = String::new();
     for command in manual.lines().filter_map(|line| line.trim().strip_prefix("sudo ntfy ")) {
         output = ntfy.run(&command.replace('\'', "")).await.unwrap();
     }
     let token = output.split_whitespace().find(|word| word.starts_with("tk_")).expect(&output);
     let push = PushSite::start(&format!("ntfy: {{url: '{}'}}", ntfy.url()), token).await;
+    let mut office = Vec::new();
+    for colleague in 0..100 {
+        office.push(ntfy.subscribe(&format!("warren-{colleague}")).await.unwrap());
+    }
     let mut phone = ntfy.subscribe(&push.create_topic().await).await.unwrap();
     assert!(push.post("/account", "ntfy=test").await.body.contains("needs a token"));
     push.site.wait_for_finding("status", "ntfy responded with 403").await;

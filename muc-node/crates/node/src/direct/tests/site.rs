@@ -237,7 +237,9 @@ impl Site {
                 return (!self.partitions.contains(&(index, to)))
                     .then(|| (to, Input::Frame(incarnation(index), frame)));
             }
-            Request::Member(MemberInput::RefreshView) => Input::View(Arc::new(Cluster::view(&mut self.store).unwrap())),
+            Request::Member(MemberInput::RefreshView | MemberInput::ConfirmView) => {
+                Input::View(Arc::new(Cluster::view(&mut self.store).unwrap()))
+            }
             Request::Fenced => panic!("node {index} was fenced"),
             _ => return None,
         };
