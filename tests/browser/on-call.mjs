@@ -39,6 +39,15 @@ const curl = (site, url, ...args) => execute("curl", "-sS", "--cacert", `${site.
 const post = (url, text) =>
   curl(hq, url, "-o/dev/null", "-w%{http_code}", "-HContent-Type:application/json", "-d", JSON.stringify({ text }));
 
+/** @param {number} time */
+async function waitUntil(time) {
+  // The harness ends a script that prints nothing.
+  for (let rest = time - Date.now(); rest > 0; rest = time - Date.now()) {
+    console.log(`waiting for ${Math.ceil(rest / 1000)} s`);
+    await sleep(Math.min(rest, 60_000));
+  }
+}
+
 /** Installs the CAs from the sites' pages in a new home directory, after a comparison of their fingerprints. */
 function trustSites() {
   const home = path.join(root, "home");
@@ -184,7 +193,7 @@ async function story(visitor) {
   const firstSentAt = Date.now();
   assert.match(post(webhook, "@Tina Berg the bilge pump has stopped"), /^20/);
   await until("Tina is paged", async () => (await pages()).length === 1);
-  await sleep(FIRST_REMINDER_MS - (Date.now() - firstSentAt));
+  await waitUntil(firstSentAt + FIRST_REMINDER_MS);
   await until("Tina is paged again", async () => (await pages()).length === 2);
   assert.deepEqual(
     (await pages()).map(({ title, priority }) => `${priority} ${title}`),
@@ -200,10 +209,11 @@ async function story(visitor) {
   await tina.press(".inbox .acknowledge");
   await tina.waitForNo(".inbox .acknowledge");
   await join(alice, hq, room);
-  await alice.waitFor("article", "Acknowledged by Tina Berg");
+  await alice.waitFor("article", "Acknowledged by");
+  assert.match((await alice.texts("article")).join(), /Acknowledged by \W?Tina Berg/);
   await inspect(alice, "on-call-acknowledged");
   await tina.page.goto("about:blank");
-  if (options.thorough) await sleep(ESCALATION_MS + 20_000 - (Date.now() - firstSentAt));
+  if (options.thorough) await waitUntil(firstSentAt + ESCALATION_MS + 20_000);
   assert.deepEqual([(await pages()).length, await omarsPhone(), await bobsPhone()], [2, [], []]);
 
   // A webhook of a private room reaches a member on the other site, until it is revoked.
@@ -230,6 +240,11 @@ async function story(visitor) {
   await bob.page.reload();
   await bob.waitFor(".sidebar", "Pumps");
   await bob.waitForNo("[data-connection=connected]");
+  await until("the hub reports the outage", async () => {
+    await alice.page.goto(`${hq.url}/admin/sites`);
+    return (await alice.texts("main")).join().includes("Unreachable");
+  });
+  await inspect(alice, "on-call-sites");
 }
 
 const impostorPort = freePort();
