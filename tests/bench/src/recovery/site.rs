@@ -139,7 +139,7 @@ impl Site {
     }
 
     pub async fn login(&self) -> Result<DirectClient> {
-        let certificate = fs::read_to_string(self.dir.join("clients.crt"))?;
+        let certificate = fs::read_to_string(self.dir.join("ca.crt"))?;
         Connector::starttls(self.c2s.addr(), &domain(&self.name), &certificate)?.login(ACCOUNT, PASSWORD).await
     }
 
