@@ -257,7 +257,7 @@ mod tests {
             "reason": "", "backlog": 0, "lagMillis": 0, "bytesSent": 10, "bytesReceived": 10}});
         let status = json!({"status": {"peers": [{"domain": "ship"}, {"domain": "office"}]}});
         let output = Fixture::replying([peering, status]).run("peers").await.output;
-        assert!(output.contains("\nship     Joined ") && output.contains("\noffice   Untested "), "{output}");
+        assert!(output.contains("\nship     Connected ") && output.contains("\noffice   Untested "), "{output}");
         assert!(output.contains(" 1/1 "), "{output}");
     }
 
