@@ -1,4 +1,4 @@
-//! Generates the API reference, `docs/api.md`, from the schemas.
+//! Generates the API reference, `docs/reference/api.md`, from the schemas.
 
 use std::fmt::Write as _;
 
@@ -10,8 +10,8 @@ const INTRODUCTION: &str = "<!-- Generated from crds/src by `cargo run -p warren
 This page lists the `spec` fields of Warren's three custom resources, in API version `warren.chat/v1alpha1`. The same manifests work
 with `kubectl apply` and `muc-node serve --manifests`, and unknown fields are errors. `kubectl explain` shows the same descriptions.
 
-See also the [concepts](concepts.md), the [example manifests](../examples), the [status conditions](operator.md#status-conditions)
-and the [API design](design/0002-api.md).
+See also the [concepts](../concepts.md), the [example manifests](../../examples), the [status conditions](operator.md#status-conditions)
+and the [API design](../internals/design/0002-api.md).
 ";
 
 /// Renders the API reference as Markdown.

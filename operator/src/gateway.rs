@@ -9,7 +9,7 @@
 //!
 //! The service proxy does not tell the gateway who the caller is. The caller therefore proves its identity by creating
 //! an AdminTicket that contains its user name. An admission policy rejects a ticket that names any other user. See
-//! docs/design/0009-kubectl-access.md.
+//! docs/internals/design/0009-kubectl-access.md.
 
 mod access;
 mod call;

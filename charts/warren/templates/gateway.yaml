@@ -1,4 +1,4 @@
-{{- /* The objects through which kubectl warren reaches the operator. See docs/design/0009-kubectl-access.md. */}}
+{{- /* The objects through which kubectl warren reaches the operator. See docs/internals/design/0009-kubectl-access.md. */}}
 {{- /* `helm upgrade --reuse-values` from a release without the gateway leaves .Values.gateway unset. */}}
 {{- define "warren.hasGateway" -}}
 {{ if dig "gateway" "enabled" true .Values.AsMap }}true{{ end }}

@@ -1,4 +1,4 @@
-//! Writes the repository's generated files: `crds/yaml/*.yaml`, `docs/api.md`, the schemas of the manifest
+//! Writes the repository's generated files: `crds/yaml/*.yaml`, `docs/reference/api.md`, the schemas of the manifest
 //! reader, and parts of the Helm charts.
 
 mod charts;
@@ -18,7 +18,7 @@ fn main() -> Result<()> {
         fs::write(root.join("crds/yaml").join(name), text)?;
     }
     fs::write(root.join("crds/src/manifests/field_schemas.json"), warren_crds::field_schemas_file()?)?;
-    fs::write(root.join("docs/api.md"), warren_crds::reference())?;
+    fs::write(root.join("docs/reference/api.md"), warren_crds::reference())?;
     for (path, contents) in charts::stale_files(root)? {
         match contents {
             Some(text) => fs::write(path, text)?,

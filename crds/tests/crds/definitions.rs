@@ -18,10 +18,10 @@ fn the_checked_in_yaml_is_current() {
         include_str!("../../src/manifests/field_schemas.json") == warren_crds::field_schemas_file().unwrap(),
         "field_schemas.json is stale: run `cargo run -p warren-crds --example generate`"
     );
-    let page = include_str!("../../../docs/api.md");
+    let page = include_str!("../../../docs/reference/api.md");
     assert!(
         page == warren_crds::reference(),
-        "docs/api.md is stale: run `cargo run -p warren-crds --example generate`"
+        "docs/reference/api.md is stale: run `cargo run -p warren-crds --example generate`"
     );
 }
 
@@ -89,7 +89,7 @@ fn every_field_is_documented_and_bounded() {
 }
 
 /// Each service limit must have the same name and default in `warren_model::ServiceLimits`, in the MucService CRD and
-/// in docs/limits.md.
+/// in docs/reference/limits.md.
 #[test]
 fn limits_are_the_same_in_model_api_and_docs() {
     let Ok(serde_json::Value::Object(model)) = serde_json::to_value(warren_model::ServiceLimits::default()) else {
@@ -103,14 +103,14 @@ fn limits_are_the_same_in_model_api_and_docs() {
     api.retain(|_, field| !field.description.as_ref().unwrap().starts_with("Deprecated"));
     assert!(api.keys().eq(model.keys()), "MucService.spec.limits has {:?}, the model {:?}", api.keys(), model.keys());
 
-    let page = include_str!("../../../docs/limits.md");
+    let page = include_str!("../../../docs/reference/limits.md");
     let (_, table) = page.split_once("## Service limits").unwrap();
     let table = table.split("\n## ").next().unwrap();
     for (name, default) in &model {
         let text = api[name].description.as_ref().unwrap().replace('\n', " ");
         assert!(text.ends_with(&format!("Default {default}.")), "MucService.spec.limits.{name}: {text}");
         let row = format!("| `{name}` | {default} |");
-        assert!(table.lines().any(|line| line.starts_with(&row)), "docs/limits.md has no row {row}");
+        assert!(table.lines().any(|line| line.starts_with(&row)), "docs/reference/limits.md has no row {row}");
     }
 }
 

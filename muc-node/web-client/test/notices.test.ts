@@ -70,7 +70,7 @@ test("refusals are worded in every language, and keep the node's text if they ha
 });
 
 test("the catalogue words every fact that the protocol's page lists", () => {
-  const page = fs.readFileSync(new URL("../../../docs/client-extensions.md", import.meta.url), "utf8");
+  const page = fs.readFileSync(new URL("../../../docs/reference/client-extensions.md", import.meta.url), "utf8");
   const cells = page.match(/## Notices\n[^]*?\n## /)?.[0].match(/^\| `[^|]+/gm) ?? [];
   const types = cells.flatMap((cell) => cell.match(/[a-z-]+/g) ?? []);
   assert.ok(types.length > 20);

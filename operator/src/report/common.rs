@@ -67,7 +67,7 @@ pub(super) fn explain_unreachable(observed: &Observed<'_>) -> (&'static str, Str
         None => {
             let remedy = match observed.item.details {
                 Details::Service { selector: Some(_), .. } => "wait for the pods to start, or check their logs",
-                Details::Service { .. } => "list the nodes in an EndpointSlice (docs/operator.md)",
+                Details::Service { .. } => "list the nodes in an EndpointSlice (docs/reference/operator.md)",
                 _ => "see the status of the MucService",
             };
             (n::AWAITING_NODES, format!("no pod can be reached: {remedy}{}", maintenance_note(observed)))

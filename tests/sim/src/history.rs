@@ -98,8 +98,9 @@ pub struct FinalSession {
     /// The subject that the client displays.
     pub subject: Option<String>,
     /// Stanzas for this client that were lost between XMPP servers without Warren noticing. Warren confirms delivery by
-    /// pinging the client's domain, and the pings before and after each loss succeeded (docs/known-limitations.md).
-    /// `None` stands for any stanza other than a user's groupchat message, such as a presence.
+    /// pinging the client's domain, and the pings before and after each loss succeeded
+    /// (docs/reference/known-limitations.md). `None` stands for any stanza other than a user's groupchat message, such
+    /// as a presence.
     pub undetectable_losses: BTreeSet<Option<Token>>,
     /// Newer stanzas from the room overtook older ones on the way to this client. Prosody causes this when it connects,
     /// and so does a room that moves away from a node whose stream is stalled. A leave may therefore have arrived before

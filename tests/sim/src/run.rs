@@ -32,7 +32,7 @@ pub struct Outcome {
     pub received: usize,
     /// Number of messages that were lost between XMPP servers without Warren noticing. Warren confirms delivery by
     /// pinging the recipient's domain, so it cannot detect a loss between two successful pings
-    /// (docs/known-limitations.md).
+    /// (docs/reference/known-limitations.md).
     pub excused: usize,
     /// Number of clients' occupant lists and subjects that ended up outdated for a reason that Warren cannot detect.
     pub outdated_views: usize,

@@ -169,7 +169,7 @@ impl Plan {
         if rng.percent(70) {
             swarm.draw_partitions(&plan, rng);
         }
-        // A restored store relies on the clock for an epoch above those that it has lost (docs/design/0005).
+        // A restored store relies on the clock for an epoch above those that it has lost (docs/internals/design/0005).
         match rng.below(100) {
             0..40 => swarm.draw_store_losses(&plan, rng),
             40..55 => swarm.wrong_clock = Some(WrongClock::draw(&plan, rng)),

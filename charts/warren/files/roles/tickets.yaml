@@ -1,4 +1,4 @@
-# How the operator authenticates the users of kubectl warren (docs/design/0009-kubectl-access.md). Apply this file once per cluster.
+# How the operator authenticates the users of kubectl warren (docs/internals/design/0009-kubectl-access.md). Apply this file once per cluster.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:

@@ -1,5 +1,5 @@
 //! Starts private conversations, and checks each stanza for one before it reaches the room
-//! (docs/design/0014-conversations.md).
+//! (docs/internals/design/0014-conversations.md).
 
 mod members;
 mod refusal;

@@ -1,4 +1,5 @@
-//! Turns the rooms' requests for notifications into pushes to the users' devices (`docs/design/0026-push.md`).
+//! Turns the rooms' requests for notifications into pushes to the users' devices
+//! (`docs/internals/design/0026-push.md`).
 
 mod choices;
 mod filter;

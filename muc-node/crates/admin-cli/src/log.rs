@@ -61,7 +61,7 @@ async fn for_each_record(
     Ok(())
 }
 
-/// The fields of a log record that its text form shows. `docs/cli.md` describes the record.
+/// The fields of a log record that its text form shows. `docs/reference/cli.md` describes the record.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Entry {

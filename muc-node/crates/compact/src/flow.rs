@@ -1,4 +1,4 @@
-//! Flow control for one connection, and the measurement of its bearer (docs/design/0027-adapting-links.md).
+//! Flow control for one connection, and the measurement of its bearer (docs/internals/design/0027-adapting-links.md).
 //!
 //! A [`Flow`] decides how much to send, when to probe, and when data is stuck behind a slower bearer. Its caller writes
 //! the chunks, and reports the acknowledgements. Times count from any fixed instant.

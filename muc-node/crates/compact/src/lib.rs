@@ -5,7 +5,7 @@
 //! per connection and referenced afterwards. The receiver expands the template to XML and passes it to the parser of
 //! ordinary streams, so the same limits and checks apply to both.
 //!
-//! `docs/protocol-compact.md` specifies the format. [`flow`] paces a connection, and measures its bearer.
+//! `docs/internals/protocol-compact.md` specifies the format. [`flow`] paces a connection, and measures its bearer.
 
 #![forbid(unsafe_code)]
 

@@ -1,5 +1,5 @@
-//! The comparison of two archives, the signals that fetch the difference (docs/protocol-recovery.md), and the audit
-//! that finds out when to compare (docs/protocol-audit.md).
+//! The comparison of two archives, the signals that fetch the difference (docs/internals/protocol-recovery.md), and the
+//! audit that finds out when to compare (docs/internals/protocol-audit.md).
 
 mod allowance;
 mod audit;

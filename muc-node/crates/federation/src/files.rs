@@ -1,4 +1,4 @@
-//! The transfer of files between two rooms (docs/protocol-files.md).
+//! The transfer of files between two rooms (docs/internals/protocol-files.md).
 //!
 //! - `suppliers`: which peer is asked for a file, and when the room gives up
 //! - `download`: the state and the verification of one file

@@ -1,4 +1,4 @@
-//! Offers, with which a room creates its *copies* on other sites (docs/protocol-fleets.md).
+//! Offers, with which a room creates its *copies* on other sites (docs/internals/protocol-fleets.md).
 
 pub mod copy;
 mod delegation;

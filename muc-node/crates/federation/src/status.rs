@@ -1,4 +1,4 @@
-//! The delivery status of messages, and what each peer has reported about it (docs/protocol-delivery.md).
+//! The delivery status of messages, and what each peer has reported about it (docs/internals/protocol-delivery.md).
 
 mod answers;
 mod estimate;

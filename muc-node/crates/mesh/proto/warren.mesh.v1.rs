@@ -196,7 +196,7 @@ pub mod shards {
     }
 }
 /// Output for the clients that are connected to the receiving node, or its acknowledgement
-/// (docs/design/0011-direct-clients.md).
+/// (docs/internals/design/0011-direct-clients.md).
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Gateway {
     /// The sequence number of this output, starting at 1. With `ack`, the number of the last output that has arrived.

@@ -2,8 +2,8 @@
 //!
 //! A node numbers each stanza that it forwards to the node that hosts the stanza's room. The store keeps those numbers
 //! with the sender's record, so that rooms can detect duplicates. The record must therefore stay while a duplicate can
-//! still arrive. A closed node resends nothing, and other nodes ignore it (`docs/design/0004-mesh.md`). The only
-//! possible duplicate is a stanza that the hosting node has received but not yet handled. Such a stanza waits for
+//! still arrive. A closed node resends nothing, and other nodes ignore it (`docs/internals/design/0004-mesh.md`). The
+//! only possible duplicate is a stanza that the hosting node has received but not yet handled. Such a stanza waits for
 //! seconds at most, even while its room moves to another node.
 //!
 //! The record is deleted after `FORGET_DELAY`. Each node measures that delay on its own clock, because the record has

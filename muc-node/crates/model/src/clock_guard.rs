@@ -1,4 +1,4 @@
-//! Detects jumps of the wall clock, so that a wrong clock deletes nothing (docs/design/0022-clock-jumps.md).
+//! Detects jumps of the wall clock, so that a wrong clock deletes nothing (docs/internals/design/0022-clock-jumps.md).
 //!
 //! A site stores the last time that it trusted. A node adds the time for which it has run since then, which the
 //! monotonic clock measures. If the wall clock differs from that sum, deletion by age pauses.

@@ -1,4 +1,4 @@
-//! The room addresses that are reserved for private conversations (docs/design/0014-conversations.md).
+//! The room addresses that are reserved for private conversations (docs/internals/design/0014-conversations.md).
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,5 @@
-//! Size and rate limits for users and peers. `docs/limits.md` describes what happens when each limit is exceeded.
+//! Size and rate limits for users and peers. `docs/reference/limits.md` describes what happens when each limit is
+//! exceeded.
 
 use serde::{Deserialize, Serialize};
 

@@ -1,4 +1,4 @@
-//! A room's request to notify direct users by push (`docs/design/0026-push.md`).
+//! A room's request to notify direct users by push (`docs/internals/design/0026-push.md`).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

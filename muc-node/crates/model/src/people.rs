@@ -1,4 +1,4 @@
-//! The names of a fleet's sites, and their lists of people (`docs/protocol-people.md`).
+//! The names of a fleet's sites, and their lists of people (`docs/internals/protocol-people.md`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The steps with which a site and its hub authenticate each other (docs/protocol-compact.md).
+//! The steps with which a site and its hub authenticate each other (docs/internals/protocol-compact.md).
 //!
 //! Each side trusts one key of the other: at first the one that its FederationPeer names, and later the stored one. A
 //! side signs with its current key, and also with the trusted one if that differs. The same step thus redeems a pairing

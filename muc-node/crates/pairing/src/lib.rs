@@ -1,4 +1,4 @@
-//! Decides which keys paired sites trust, without I/O, clocks or randomness (docs/design/0015-pairing.md).
+//! Decides which keys paired sites trust, without I/O, clocks or randomness (docs/internals/design/0015-pairing.md).
 //!
 //! A [`Trust`] is everything that one site stores about its keys and pairings. A [`Handshake`] authenticates one
 //! connection. Its [`Session`] then exchanges the hub's signed statements, which the joined sites keep for a hub that

@@ -2,7 +2,7 @@
 //! directly (crate `gateway`). The types are defined here so that neither crate depends on the other.
 //!
 //! The gateway assigns each session a resource that ends in a [`SessionAddress`]. Any node can therefore find a
-//! session from its full JID alone (docs/design/0011-direct-clients.md).
+//! session from its full JID alone (docs/internals/design/0011-direct-clients.md).
 
 use bytes::Bytes;
 use jid::{BareJid, FullJid};

@@ -1,5 +1,5 @@
 //! The compact link: one TLS connection that carries the stanzas between two Warren sites in both directions, in the
-//! encoding of [`warren_compact`] (docs/protocol-compact.md).
+//! encoding of [`warren_compact`] (docs/internals/protocol-compact.md).
 //!
 //! | Module | Runs on | Responsibility |
 //! | --- | --- | --- |

@@ -49,7 +49,7 @@ fn check_outcomes(history: &History, site: usize, findings: &mut Findings) {
     let rows = by_token(&state.log);
     let lost = by_token(&state.lost_tail);
     // The room refuses messages from a user whom it has just kicked or banned. On a site with several nodes, that error
-    // reply can be lost between the nodes (docs/known-limitations.md).
+    // reply can be lost between the nodes (docs/reference/known-limitations.md).
     let removed: BTreeSet<&str> =
         state.log.iter().filter(|entry| entry.kind == EntryKind::Removed).map(|entry| &*entry.jid).collect();
     let public = |message: &SentMessage| message.site == site && !matches!(message.kind, MessageKind::Private(_));

@@ -1,8 +1,8 @@
 //! The history checker: pure functions that find invariant violations in the record of a run.
 //!
 //! Some outcomes are indeterminate: if the sender received neither its own message back nor an error, the message may
-//! or may not be in the room log. The checker tolerates only the losses that `docs/known-limitations.md` describes, and
-//! counts them.
+//! or may not be in the room log. The checker tolerates only the losses that `docs/reference/known-limitations.md`
+//! describes, and counts them.
 
 mod convergence;
 mod direct;

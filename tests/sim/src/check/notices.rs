@@ -8,7 +8,7 @@ use super::{Findings, site_name};
 use crate::history::{Entry, EntryKind, History, Notice};
 use crate::names::{is_compact_route, room};
 
-/// A room may log this many notices about one site within [`FLOOD_WINDOW_MS`] (docs/limits.md).
+/// A room may log this many notices about one site within [`FLOOD_WINDOW_MS`] (docs/reference/limits.md).
 const MAX_NOTICES_PER_WINDOW: usize = 5;
 const FLOOD_WINDOW_MS: u64 = 600_000;
 /// A message must be announced if its delay exceeds the peer's `ackTimeout`, which is the room's threshold, by this much.

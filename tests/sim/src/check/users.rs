@@ -7,7 +7,7 @@ use super::{Findings, site_name};
 use crate::history::{AdminCommand, AdminRequest, Entry, EntryKind, History, MessageKind};
 use crate::names::{Domain, homoglyph, is_malicious_peer_user};
 
-/// How far a peer's clock may be ahead (docs/limits.md).
+/// How far a peer's clock may be ahead (docs/reference/limits.md).
 pub(super) const MAX_PEER_CLOCK_SKEW_MS: u64 = 120_000;
 
 pub(super) fn check(history: &History, findings: &mut Findings) {
@@ -48,7 +48,8 @@ fn is_alias_of(alias: &str, nick: &str, site: usize) -> bool {
 }
 
 /// Whether an entry that `recovering_site` has recovered has the nick under which some site had logged it live, possibly
-/// with a suffix. A site's own message loses the suffix that marked its author as remote (docs/protocol-recovery.md).
+/// with a suffix. A site's own message loses the suffix that marked its author as remote
+/// (docs/internals/protocol-recovery.md).
 fn has_original_nick(history: &History, recovering_site: usize, entry: &Entry) -> bool {
     let has_same_nick = |live: &Entry| {
         entry.nick.starts_with(&live.nick)

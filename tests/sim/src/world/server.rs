@@ -49,7 +49,7 @@ impl World {
     }
 
     /// Notes if a room's output reaches `to` after newer output that another node wrote. Each node has its own stream, so
-    /// this can happen when a room moves while the old owner's stream is stalled (docs/known-limitations.md).
+    /// this can happen when a room moves while the old owner's stream is stalled (docs/reference/known-limitations.md).
     fn record_overtaking(&mut self, to: Domain, envelope: &Envelope) {
         let Envelope { stanza, node, written_at, .. } = envelope;
         let is_presence = stanza.head.kind() == Kind::Presence && !stanza.head.type_.is_error();

@@ -246,7 +246,7 @@ impl World {
         }
         // Keep the database unavailable for a second, as if a standby were being promoted. A room's epoch (its fencing
         // token) is derived from the Unix time in seconds. The delay ensures that the next epoch is higher than any
-        // that the failover lost (docs/design/0005).
+        // that the failover lost (docs/internals/design/0005).
         self.stop_site(site, SEC);
         if let Some((snapshot_time, earlier)) = self.sites[site].snapshots.get(index).cloned() {
             self.replace_store(site, earlier, snapshot_time);

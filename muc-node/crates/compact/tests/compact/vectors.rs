@@ -1,4 +1,4 @@
-//! Checks the test vectors and the dictionary checksums in `docs/protocol-compact.md`.
+//! Checks the test vectors and the dictionary checksums in `docs/internals/protocol-compact.md`.
 
 use data_encoding::HEXLOWER;
 use warren_compact::{Codec, Event, HelloOptions};
@@ -7,7 +7,7 @@ use warren_xmpp::{Limits, Stanza};
 use crate::check::decode;
 use crate::support::DOMAINS;
 
-const PAGE: &str = include_str!("../../../../../docs/protocol-compact.md");
+const PAGE: &str = include_str!("../../../../../docs/internals/protocol-compact.md");
 
 /// The contents of the fenced code blocks in the section "Test vectors".
 fn blocks() -> Vec<&'static str> {

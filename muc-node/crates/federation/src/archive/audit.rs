@@ -1,4 +1,4 @@
-//! What a room stores about its audits with one peer (docs/protocol-audit.md).
+//! What a room stores about its audits with one peer (docs/internals/protocol-audit.md).
 //!
 //! A [`Check`] covers the messages that its sender has logged since the previous one. Each room stores the position in
 //! its own log at which that previous check ended. A loss of data therefore takes the stored position back too, and the

@@ -1,4 +1,4 @@
-//! Lets a quiet peering outlast an outage without a sync. See `docs/protocol-reconnect.md`.
+//! Lets a quiet peering outlast an outage without a sync. See `docs/internals/protocol-reconnect.md`.
 //!
 //! ```text
 //!        site unreachable            site reachable                  fingerprints match

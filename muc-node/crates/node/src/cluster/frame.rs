@@ -1,5 +1,5 @@
-//! The messages (frames) that the nodes of a site exchange over their direct connections, the mesh (docs/design/0004).
-//! Frames are ordered within one connection, and may be lost when it ends.
+//! The messages (frames) that the nodes of a site exchange over their direct connections, the mesh
+//! (docs/internals/design/0004). Frames are ordered within one connection, and may be lost when it ends.
 
 use std::sync::Arc;
 

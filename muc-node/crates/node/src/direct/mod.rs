@@ -1,5 +1,5 @@
 //! The path between rooms and the clients that connect directly to the site's nodes
-//! (docs/design/0011-direct-clients.md).
+//! (docs/internals/design/0011-direct-clients.md).
 //!
 //! A node's *gateway* serves its clients. Their stanzas take the same route to a room as stanzas from the link. In the
 //! other direction, egress treats the users' domain as one path, and [`switch`] distributes that path's output to the

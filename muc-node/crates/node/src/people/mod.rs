@@ -1,4 +1,4 @@
-//! Sites exchange their names and their lists of people (`docs/protocol-people.md`).
+//! Sites exchange their names and their lists of people (`docs/internals/protocol-people.md`).
 //!
 //! The leader runs the protocol, and has the current copy of the peers' lists. The caller stores that copy, and passes it
 //! to the other nodes. Each term starts with a comparison of checksums, so a write that is lost needs no other repair.

@@ -1,4 +1,4 @@
-//! A site's recovery from its peers (`docs/protocol-recovery.md`).
+//! A site's recovery from its peers (`docs/internals/protocol-recovery.md`).
 //!
 //! Every node derives the open recovery from the store and the MucService (`records`). The leader asks each peer which
 //! rooms it holds (`holdings`), and calls on those rooms until they have finished (`run`, `source`). It stores only

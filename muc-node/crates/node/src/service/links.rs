@@ -1,4 +1,4 @@
-//! Describes the links to other sites to the site's own accounts (`docs/client-extensions.md`).
+//! Describes the links to other sites to the site's own accounts (`docs/reference/client-extensions.md`).
 
 use bytes::Bytes;
 use warren_egress::{Egress, LinkReport};

@@ -1,5 +1,5 @@
 //! Compares the fingerprints of the peerings that have resumed after an outage without a sync
-//! (`docs/protocol-reconnect.md`).
+//! (`docs/internals/protocol-reconnect.md`).
 //!
 //! The two sites spread their rooms over their nodes in different ways. Each node therefore lists its own peerings, and
 //! every node of the other site responds with those that it has found. A room has its own timeout, so a lost list or

@@ -1,4 +1,4 @@
-//! A private conversation: a hidden room of two members (docs/design/0014-conversations.md).
+//! A private conversation: a hidden room of two members (docs/internals/design/0014-conversations.md).
 //!
 //! The room knows its members by address. The account service has already checked each stanza against the accounts that
 //! now have those addresses, and against their blocklists.

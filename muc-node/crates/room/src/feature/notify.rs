@@ -1,6 +1,6 @@
 //! Notifies absent users of messages that mention them (XEP-0452) or are urgent or, if they choose, of all messages. The
-//! user's own server stores the notifications and pushes them to devices. `docs/design/0007-notifications.md` explains
-//! the format.
+//! user's own server stores the notifications and pushes them to devices. `docs/internals/design/0007-notifications.md`
+//! explains the format.
 
 pub(super) mod late;
 

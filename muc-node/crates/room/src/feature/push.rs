@@ -1,4 +1,4 @@
-//! Requests push notifications for the site's direct users (`docs/design/0026-push.md`).
+//! Requests push notifications for the site's direct users (`docs/internals/design/0026-push.md`).
 //!
 //! The room decides whom a message concerns and who may read it. The accounts then apply each user's choices.
 

@@ -1,4 +1,4 @@
-//! The requests of a *remote owner*: an owner or admin who uses a copy of the room (docs/protocol-fleets.md).
+//! The requests of a *remote owner*: an owner or admin who uses a copy of the room (docs/internals/protocol-fleets.md).
 //!
 //! The copy handles moderation itself, and forwards changes of settings and members to its source. As in [`super::iq`],
 //! the forwarded id encodes the requester, so the room keeps no table of pending requests.

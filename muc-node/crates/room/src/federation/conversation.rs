@@ -1,4 +1,4 @@
-//! How does a private conversation reach another site? (docs/design/0014-conversations.md)
+//! How does a private conversation reach another site? (docs/internals/design/0014-conversations.md)
 //!
 //! [`Conversation`] sets the members and the route of a conversation, so it may change the whole room. The part owns
 //! the [`ConversationState`].

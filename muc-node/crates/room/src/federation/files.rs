@@ -1,4 +1,5 @@
-//! Which files does the room fetch or serve next? (docs/protocol-files.md, docs/design/0019-file-replication.md)
+//! Which files does the room fetch or serve next? (docs/internals/protocol-files.md,
+//! docs/internals/design/0019-file-replication.md)
 //!
 //! The part is a [`PeerFeature`]: it reads the room, and changes only the [`Transfers`] and the stored files.
 //!

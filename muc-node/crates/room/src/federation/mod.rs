@@ -1,7 +1,7 @@
 //! Federation with rooms on other sites (XEP-0289), with exactly-once delivery into each site's room log.
 //!
 //! A room resends from its log any entry that a peer has missed. The receiving room commits each entry and its id in
-//! one transaction, so it knows exactly what it has received. `docs/protocol.md` specifies the protocol, and
+//! one transaction, so it knows exactly what it has received. `docs/internals/protocol.md` specifies the protocol, and
 //! `ARCHITECTURE.md` follows a peer's message through the parts.
 //!
 //! A *downstream* room joins an *upstream* room; XEP-0289 calls them the joining and the joined node. Their

@@ -1,5 +1,5 @@
-//! Which older messages does a peer's archive have that this one lacks? (docs/protocol-recovery.md,
-//! docs/design/0024-recovery.md)
+//! Which older messages does a peer's archive have that this one lacks? (docs/internals/protocol-recovery.md,
+//! docs/internals/design/0024-recovery.md)
 //!
 //! [`Recovery`] appends and clears log entries, so it may change the whole room. The part owns [`Recoveries`] and
 //! [`RecoveredIds`].

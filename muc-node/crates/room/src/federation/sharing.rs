@@ -1,4 +1,4 @@
-//! Which sites have a copy of this room, and on what terms? (docs/protocol-fleets.md)
+//! Which sites have a copy of this room, and on what terms? (docs/internals/protocol-fleets.md)
 //!
 //! A room *offers* itself to another site, which then keeps a *copy* that stays joined. [`Sharing`] applies offers to
 //! the configuration and the affiliations, so it may change the whole room. The offering side is a [`PeerFeature`] that

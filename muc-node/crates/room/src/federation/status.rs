@@ -6,7 +6,7 @@
 //! The status may lag, but never claims too much. For a direct peer, the room derives a watermark from
 //! acknowledgements. It asks the peer about a message only if a user requests the status, and the peer relays to
 //! further sites or its acknowledgement proves nothing. The peer answers in the same way, and then reports changes.
-//! `docs/protocol-delivery.md` specifies the exchange.
+//! `docs/internals/protocol-delivery.md` specifies the exchange.
 //!
 //! - `messages`: the messages whose status is wanted, and those that this room has refused
 //! - `files`: this site's progress with the files of those messages

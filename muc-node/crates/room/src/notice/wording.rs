@@ -1,5 +1,5 @@
 //! The content of a notice in two forms: English sentences, and facts that a client can word in its user's language and
-//! time zone. docs/client-extensions.md lists the facts.
+//! time zone. docs/reference/client-extensions.md lists the facts.
 
 use warren_model::UnixMs;
 use warren_xmpp::El;

@@ -125,7 +125,7 @@ impl Outbox {
     }
 
     /// Like [`Self::refuse`], for a request that exceeded a limit. Also reports the event for the node's metrics.
-    /// `limit` is the name of the limit in docs/limits.md.
+    /// `limit` is the name of the limit in docs/reference/limits.md.
     pub(crate) fn refuse_over_limit(
         &mut self,
         limit: &'static str,

@@ -1,4 +1,4 @@
-//! The search index (`docs/design/0013-search.md`).
+//! The search index (`docs/internals/design/0013-search.md`).
 //!
 //! The unit of indexing is a *block* of consecutive log positions, which is one row of `search_block`. FTS5 or GIN
 //! indexes the column `terms`, and so finds the blocks. The column `postings` then identifies the messages. A lookup

@@ -1,5 +1,6 @@
-//! Demonstrates why the operator uses kube's scheduler instead of its `Controller` (docs/design/0006-operator.md). If
-//! this test fails with a later version of kube, `operator/src/queue.rs` may no longer be needed.
+//! Demonstrates why the operator uses kube's scheduler instead of its `Controller`
+//! (docs/internals/design/0006-operator.md). If this test fails with a later version of kube, `operator/src/queue.rs`
+//! may no longer be needed.
 
 use std::{convert::Infallible, sync::Arc};
 

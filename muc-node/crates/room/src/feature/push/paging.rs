@@ -1,4 +1,4 @@
-//! Decides whom one attempt for an urgent message pages (`docs/design/0026-push.md`).
+//! Decides whom one attempt for an urgent message pages (`docs/internals/design/0026-push.md`).
 
 use std::collections::BTreeSet;
 

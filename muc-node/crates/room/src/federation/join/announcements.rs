@@ -1,4 +1,4 @@
-//! Keeps a connected peer informed of this room's path, total, maintenance and outages (`docs/protocol.md`).
+//! Keeps a connected peer informed of this room's path, total, maintenance and outages (`docs/internals/protocol.md`).
 //!
 //! Each of these values has a version, and is repeated until the peer reports that version. A sync replaces or clears
 //! them all, so the join and its response each name a version that outdates the earlier ones.

@@ -1,4 +1,4 @@
-//! Makes a reconnection cost what has changed (`docs/protocol-reconnect.md`).
+//! Makes a reconnection cost what has changed (`docs/internals/protocol-reconnect.md`).
 //!
 //! On a slow link, a peering with nothing in transit *pauses* during an outage. When the link returns, it is simply up
 //! again, like one that never noticed the outage. The nodes then compare the *fingerprints* of such peerings in bulk,

@@ -1,4 +1,4 @@
-//! The standby hub in a room (docs/protocol-standby.md). A *ship* is any other site that follows the hub.
+//! The standby hub in a room (docs/internals/protocol-standby.md). A *ship* is any other site that follows the hub.
 //!
 //! - `failover`: when a ship's copy joins the standby, and when it returns
 //! - `failback`: how the hub and the standby respond to a ship

@@ -1,4 +1,4 @@
-//! Keeps the people of other sites in the room's list while they are absent (`docs/protocol-fleets.md`).
+//! Keeps the people of other sites in the room's list while they are absent (`docs/internals/protocol-fleets.md`).
 //!
 //! A *listing* starts with a mark on a presence that is sent in any case. Its end is a log entry, so that a catch-up
 //! repeats it after an outage. Listings are separate from the affiliations, because a peer must not be able to reserve a

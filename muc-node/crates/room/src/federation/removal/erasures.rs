@@ -1,4 +1,5 @@
-//! Carries the erasure of a user to a room's other sites, and collects their confirmations (docs/protocol-fleets.md).
+//! Carries the erasure of a user to a room's other sites, and collects their confirmations
+//! (docs/internals/protocol-fleets.md).
 //!
 //! Each room erases its own log before it asks its other peers, so it cannot send the user's messages after the
 //! request. A request is a stored task and not a log entry, because it must outlast retention and reach idle peers.

@@ -1,4 +1,4 @@
-//! Lets a message overtake a backlog, as an *early copy* outside the sequence (`docs/protocol-delivery.md`).
+//! Lets a message overtake a backlog, as an *early copy* outside the sequence (`docs/internals/protocol-delivery.md`).
 //!
 //! An early copy is only a shortcut, and may be lost or refused. The message keeps its place in the sequence, which is
 //! called its *turn*. The receiver logs the early copy at once, and logs a [`crate::payload::Turn`] when the sequence

@@ -1,5 +1,5 @@
-//! During a recovery, an original room asks each copy for its state (docs/design/0016-offers.md), and its offers wait
-//! for the response. `adoption` decides what the room takes from it.
+//! During a recovery, an original room asks each copy for its state (docs/internals/design/0016-offers.md), and its
+//! offers wait for the response. `adoption` decides what the room takes from it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
