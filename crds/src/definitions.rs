@@ -5,9 +5,10 @@ use kube::CustomResourceExt;
 use serde_json::Value;
 
 use crate::manifests::field_schema::FieldSchema;
-use crate::{FederatedRoom, FederationPeer, MucService};
+use crate::{FederatedRoom, FederationPeer, MucService, STABLE_VERSION};
 
-/// Returns the CustomResourceDefinitions of the three kinds.
+/// Returns the CustomResourceDefinitions of the three kinds. Both versions have one schema, so they need no conversion
+/// webhook.
 pub fn crds() -> [CustomResourceDefinition; 3] {
     [MucService::crd(), FederationPeer::crd(), FederatedRoom::crd()].map(|mut crd| {
         let schemas =
@@ -15,6 +16,10 @@ pub fn crds() -> [CustomResourceDefinition; 3] {
         for status in schemas.filter_map(|schema| schema.properties.as_mut()?.get_mut("status")) {
             status.default = Some(JSON(pending_status()));
         }
+        let mut stable = crd.spec.versions[0].clone();
+        STABLE_VERSION.clone_into(&mut stable.name);
+        stable.storage = false;
+        crd.spec.versions.push(stable);
         crd
     })
 }

@@ -49,5 +49,7 @@ pub use validate::{Declared, Validated, validate};
 
 /// The API group of the three kinds.
 pub const GROUP: &str = "warren.chat";
-/// The API version of the three kinds.
+/// The API version that Kubernetes stores and that Warren writes, because every release can read it.
 pub const VERSION: &str = "v1alpha1";
+/// The API version for users' manifests. It has the same schema as [`VERSION`]. Releases up to 0.3.0 do not know it.
+pub const STABLE_VERSION: &str = "v1";

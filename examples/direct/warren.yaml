@@ -1,6 +1,6 @@
 # One site whose users connect directly, without another XMPP server. docs/direct-clients.md shows how to start it with a
 # certificate for example.org, and how to create accounts.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata:
   name: chat
@@ -12,7 +12,7 @@ spec:
     domain: example.org              # accounts are user@example.org
     listAccounts: true               # users pick the people to invite from a list
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata:
   name: lobby                        # its address: lobby@rooms.example.org

@@ -9,7 +9,7 @@ use crate::k8s::{ByteString, Secret};
 use crate::problem::{Reason, Resource};
 use crate::suggest::closest;
 use crate::validate::Declared;
-use crate::{GROUP, VERSION};
+use crate::{GROUP, STABLE_VERSION, VERSION};
 
 /// The fields of `ObjectMeta`. Those that an API server populates are accepted and ignored, so that the output of
 /// `kubectl get -o yaml` can be used.
@@ -80,9 +80,8 @@ pub(super) fn read(node: &Node, declared: &mut Declared) -> Vec<Fault> {
     if !faults.is_empty() {
         return faults;
     }
-    let warren_api = format!("{GROUP}/{VERSION}");
     match (api, KINDS.iter().position(|k| *k == kind)) {
-        (api, Some(at)) if api == warren_api => {
+        (api, Some(at)) if is_warren_api(api) => {
             check_unknown_fields(node, "", &ROOT_FIELDS, &mut faults);
             check_metadata(node, &mut faults);
             schema::check_spec(&SPECS[at], node, &mut faults);
@@ -105,9 +104,13 @@ pub(super) fn read(node: &Node, declared: &mut Declared) -> Vec<Fault> {
                 "write the objects under items",
             ));
         }
-        (api, position) => faults.push(unsupported_kind(node, api, kind, position.is_some(), &warren_api)),
+        (api, position) => faults.push(unsupported_kind(node, api, kind, position.is_some())),
     }
     faults
+}
+
+fn is_warren_api(api: &str) -> bool {
+    matches!(api.split_once('/'), Some((GROUP, VERSION | STABLE_VERSION)))
 }
 
 fn fault(
@@ -128,19 +131,20 @@ fn resource(kind: &str, node: &Node) -> Resource {
 
 /// Reports an object that is neither a Warren resource nor a Secret. This is an error if it resembles a Warren
 /// resource, and otherwise a warning.
-fn unsupported_kind(node: &Node, api: &str, kind: &str, is_warren_kind: bool, warren_api: &str) -> Fault {
+fn unsupported_kind(node: &Node, api: &str, kind: &str, is_warren_kind: bool) -> Fault {
+    let warren_api = format!("{GROUP}/{STABLE_VERSION}");
     let in_group = api == GROUP || api.split_once('/').is_some_and(|(group, _)| group == GROUP);
-    if in_group && api == warren_api {
+    if is_warren_api(api) {
         let remedy = match closest(kind, KINDS) {
             Some(suggestion) => format!("did you mean {suggestion:?}?"),
-            None => format!("{warren_api} has {}", KINDS.join(", ")),
+            None => format!("{api} has {}", KINDS.join(", ")),
         };
-        let message = format!("{warren_api} has no kind {kind:?}");
+        let message = format!("{api} has no kind {kind:?}");
         return fault(node.locate("kind"), "kind", Reason::UnknownKind, message, remedy);
     }
     let resembles_warren_kind = is_warren_kind || in_group || closest(kind, KINDS).is_some();
     if resembles_warren_kind || (kind == "Secret" && api != "v1") {
-        let expected_api = if kind == "Secret" { "v1" } else { warren_api };
+        let expected_api = if kind == "Secret" { "v1" } else { &warren_api };
         let message = format!("{api:?} is not an apiVersion of {kind}");
         let remedy = format!("write apiVersion: {expected_api}");
         return fault(node.locate("apiVersion"), "apiVersion", Reason::UnknownKind, message, remedy);

@@ -25,6 +25,24 @@ fn the_checked_in_yaml_is_current() {
     );
 }
 
+#[test]
+fn v1_is_served_with_the_schema_of_the_storage_version() {
+    for crd in warren_crds::crds() {
+        let [stored, stable] = &crd.spec.versions[..] else { panic!("{} needs two versions", crd.spec.names.kind) };
+        assert_eq!((&*stored.name, stored.served, stored.storage), ("v1alpha1", true, true));
+        assert_eq!((&*stable.name, stable.served, stable.storage), ("v1", true, false));
+        assert!(stored.schema == stable.schema && crd.spec.conversion.is_none());
+    }
+}
+
+#[test]
+fn the_reference_lists_deprecated_fields_apart() {
+    let page = warren_crds::reference();
+    let (current, deprecated) = page.split_once("## Deprecated fields").unwrap();
+    assert!(!current.contains("| Deprecated") && current.contains("| `federation.uplink.join` |"));
+    assert!(deprecated.contains("| FederatedRoom | `federation.uplink.sync` |"));
+}
+
 fn walk(path: &str, schema: &JSONSchemaProps, visit: &mut impl FnMut(&str, &JSONSchemaProps)) {
     visit(path, schema);
     for (name, property) in schema.properties.iter().flatten() {

@@ -33,6 +33,12 @@ fn report(read: &Manifests) -> String {
     read.diagnostics.iter().map(|d| d.to_string() + "\n").collect()
 }
 
+#[test]
+fn both_api_versions_give_the_same_objects() {
+    let objects = |text: &str| parse(&[("a.yaml", text)]).into_objects().unwrap();
+    assert_eq!(objects(&SERVICE.replace("/v1alpha1", "/v1")), objects(SERVICE));
+}
+
 /// Reads the manifests in `tests/broken`, which contain every kind of mistake, and compares the diagnostics with a
 /// golden file. `WARREN_GOLDEN=1 cargo test` regenerates the file.
 #[test]
@@ -143,7 +149,7 @@ fn unrelated_objects_are_skipped_with_a_warning() {
     assert_eq!(
         report(&read),
         "b.yaml:1:23: warning: document 1: Deployment default/x: kind: apps/v1 Deployment is not read by muc-node (NotRead)\n  \
-         help: only warren.chat/v1alpha1 and v1/Secret are read\n"
+         help: only warren.chat/v1 and v1/Secret are read\n"
     );
     assert_eq!(read.into_objects().unwrap().len(), 1);
 }

@@ -1,6 +1,6 @@
 # The upstream site, rooms.wonderland.lit. It may relay stanzas only for users of wonderland.lit. Because spec.rooms is
 # omitted, it may not join any room of this site.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederationPeer
 metadata:
   name: wonderland

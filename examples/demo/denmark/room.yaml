@@ -1,5 +1,5 @@
 # elsinore@talk.denmark.lit joins rabbithole@rooms.wonderland.lit, and the two form one federated room.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata:
   name: elsinore

@@ -1,6 +1,6 @@
 # The second of two sites: talk.denmark.lit, for the users of denmark.lit. It connects to their server (ejabberd or
 # Prosody) as a component. The demo substitutes the actual host and port in a copy of this file.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata:
   name: talk

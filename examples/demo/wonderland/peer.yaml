@@ -1,6 +1,6 @@
 # The downstream site, talk.denmark.lit, which may join the room rabbithole. It may relay stanzas only for users of
 # denmark.lit.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederationPeer
 metadata:
   name: denmark

@@ -1,5 +1,5 @@
 # rabbithole@rooms.wonderland.lit is the upstream room, so it has no uplink.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata:
   name: rabbithole

@@ -1,6 +1,6 @@
 # The first of two sites: rooms.wonderland.lit, for the users of wonderland.lit, as a component of their server (Prosody).
 # `make demo` switches this site to S2S mode in its copy of this file.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata:
   name: rooms

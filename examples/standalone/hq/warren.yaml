@@ -1,7 +1,7 @@
 # Headquarters: a site in S2S mode, which connects to other XMPP servers directly. Its users can have accounts on any
 # server. For the DNS records and certificates that it needs, see docs/install-machine.md.
 #   muc-node serve --manifests examples/standalone/hq --store sqlite:hq.db --s2s-cert fullchain.pem --s2s-key privkey.pem
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {name: chat}
 spec:
@@ -11,7 +11,7 @@ spec:
   transport:
     s2s: {}                              # requires TLS; authenticates servers by certificate or dialback
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederationPeer
 metadata: {name: ship}
 spec:
@@ -20,7 +20,7 @@ spec:
   vouch: {domains: [ship.example.org]}   # the ship may relay stanzas for its own users
   rooms: {localparts: [bridge]}          # the rooms that the ship may join
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata: {name: bridge}                 # bridge@rooms.hq.example.org
 spec:

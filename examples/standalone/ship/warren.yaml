@@ -1,7 +1,7 @@
 # A ship whose room joins the room "bridge" at headquarters. Its users keep chatting during an outage, and afterwards each
 # site receives the messages that it missed.
 #   muc-node serve --manifests examples/standalone/ship --store sqlite:ship.db --s2s-cert fullchain.pem --s2s-key privkey.pem
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {name: chat}
 spec:
@@ -11,7 +11,7 @@ spec:
   transport:
     s2s: {}
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederationPeer
 metadata: {name: hq}
 spec:
@@ -20,7 +20,7 @@ spec:
   sharesArchive: true                    # one archive for both sites; only for a fully trusted site
   vouch: {domains: [hq.example.org]}
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata: {name: bridge}                 # bridge@rooms.ship.example.org, federated with bridge@rooms.hq.example.org
 spec:

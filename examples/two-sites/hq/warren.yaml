@@ -1,5 +1,5 @@
 # The upstream site of docs/two-sites-prosody.md. It allows the ship to join its room.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {name: chat}
 spec:
@@ -14,7 +14,7 @@ kind: Secret
 metadata: {name: component}
 stringData: {secret: hq-secret}          # the component_secret in prosody.cfg.lua
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederationPeer
 metadata: {name: ship}
 spec:
@@ -22,7 +22,7 @@ spec:
   vouch: {domains: [ship.example]}       # the domains of the users that it may relay
   rooms: {localparts: [bridge]}          # the local rooms that it may join
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata: {name: bridge}                 # bridge@rooms.hq.example
 spec:

@@ -1,5 +1,5 @@
 # The downstream site of docs/two-sites-prosody.md. Its room joins the room at headquarters.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {name: chat}
 spec:
@@ -14,7 +14,7 @@ kind: Secret
 metadata: {name: component}
 stringData: {secret: ship-secret}        # the component_secret in prosody.cfg.lua
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederationPeer
 metadata: {name: hq}
 spec:
@@ -22,7 +22,7 @@ spec:
   flavour: Warren                        # required by join: Always
   vouch: {domains: [hq.example]}         # the domains of the users that it may relay
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata: {name: bridge}                 # bridge@rooms.ship.example
 spec:

@@ -17,8 +17,9 @@ use super::certificate::{self, CERTIFICATE, Issued, KEY};
 pub(super) const MANIFESTS: &str = "warren.yaml";
 const ENVIRONMENT: &str = "env";
 pub(super) const SYSTEM_DIRECTORY: &str = "/etc/warren";
-/// The manifests that the Debian package installs. They are the only file that `init` replaces.
-const PACKAGED_MANIFESTS: &str = include_str!("../../../examples/minimal/warren.yaml");
+/// The manifests that the Debian package installs. They are the only file that `init` replaces. If they
+/// change, dpkg stops the upgrade of every configured site to ask which version to keep.
+const PACKAGED_MANIFESTS: &str = include_str!("../../../packages/warren.yaml");
 
 /// The arguments of `init`.
 #[derive(Debug, Args)]

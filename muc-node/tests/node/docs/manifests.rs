@@ -8,7 +8,7 @@ use warren_crds::manifests::{self, Diagnostic};
 use super::markdown::{Page, assert_no_problems};
 
 const KINDS: [&str; 3] = ["MucService", "FederationPeer", "FederatedRoom"];
-const API_VERSION: &str = "apiVersion: warren.chat/v1alpha1";
+const API_VERSION: &str = "apiVersion: warren.chat/v1";
 
 fn invalid_manifests(page: &Page) -> Vec<String> {
     let yaml = page.blocks.iter().filter(|block| block.language == "yaml");

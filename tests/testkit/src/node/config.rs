@@ -40,9 +40,12 @@ impl Config {
         }
     }
 
-    /// Runs another `muc-node`, such as that of an earlier release.
+    /// Runs another `muc-node`, such as that of an earlier release. The manifests get the API version that it knows.
     #[must_use]
     pub fn binary(mut self, path: &'static str) -> Self {
+        for (_, text) in &mut self.manifests {
+            *text = text.replace("warren.chat/v1\n", "warren.chat/v1alpha1\n");
+        }
         self.binary = Some(path);
         self
     }
