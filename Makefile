@@ -1,7 +1,7 @@
 # Each target installs what it needs, or names what is missing. `make help` lists the targets.
 # Cargo.toml describes the profiles. PROFILE overrides the choice.
 run run-build: PROFILE ?= quick
-images deb bench-office bench-uploads: PROFILE ?= release
+images deb release bench-office bench-uploads: PROFILE ?= release
 PROFILE ?= ci
 CARGO   ?= cargo
 SEEDS   ?= 1000
@@ -25,9 +25,10 @@ TEST     = $(CARGO) test $(FLAGS) --workspace
 export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
 # Images and packages select only these, because a workspace build also enables the simulator's fault injection.
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
+NODE_PACKAGES := containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl
 WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
-.PHONY: sim-narrow release-build run-build sim-build fuzz-build bench-build sites-bench-build test-run
+.PHONY: manual release test-offline test-arm64 sim-narrow release-build run-build sim-build fuzz-build bench-build sites-bench-build test-run
 .PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-previous bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
@@ -100,6 +101,19 @@ test-system: deps browser cluster-tools $(if $(ONLY)$(NIGHTLY),,test-web-client)
 test-nightly:    ## Run the stages of the nightly workflow at a reduced size (as root; ONLY="sim soak", FULL_SIZE=1)
 	@./tests/nightly $(ONLY)
 
+test-offline: deps cluster-tools ## Follow docs/offline.md without a route out, on machines and on pods, with an upgrade from 0.3.0 (as root)
+	@./tests/install-servers $(NODE_PACKAGES) docker-registry skopeo zstd
+	$(BUILD)
+	before=$$(./tests/build-release 0ec4aad4 --all) && ./tests/offline-releases $(OUT) "$$before" $(abspath $(TARGET))/offline
+	WARREN_RELEASES=$(abspath $(TARGET))/offline $(TEST) --test node --test cluster -- --ignored --nocapture offline::
+
+test-arm64: deps ## Build a release for arm64, and pair it under qemu-user with this machine's build (as root, on x86-64)
+	@./tests/install-servers gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
+	rustup target add aarch64-unknown-linux-gnu
+	$(BUILD)
+	$(MAKE) release ARCH=arm64 PROFILE=$(or $(ARM64_PROFILE),quick) DIST=$(TARGET)/arm64
+	WARREN_RELEASES=$(abspath $(TARGET))/arm64 $(TEST) --test node -- --ignored --nocapture arm64::
+
 # The upgrade tests that do not apply to each release.
 SKIP_0ec4aad4 := on_18bf57b on_e68484c4:: on_f0494a09::
 SKIP_f0494a09 := on_18bf57b on_e68484c4:: since_0ec4aad4::
@@ -116,16 +130,16 @@ test-upgrade: deps ## Test a rolling upgrade from RELEASE (0ec4aad4, f0494a09, e
 	  $(TEST) --test node -- --ignored releases::system:: $(addprefix --skip ,$(SKIP_$(RELEASE)))
 
 cluster-test: deps browser cluster-tools ## Install the charts on a local Kubernetes with pods (as root; STORY=part-of-a-name, BEFORE=DIR, IP_FAMILY=ipv6)
-	@./tests/install-servers containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl
+	@./tests/install-servers $(NODE_PACKAGES)
 	$(BUILD)
 	@echo "skipping the test that needs cert-manager$(if $(BEFORE),, and the upgrade test that needs BEFORE=DIR)"
-	IP_FAMILY=$(IP_FAMILY) WARREN_BEFORE=$(BEFORE) $(TEST) --test cluster -- --ignored --skip system:: --nocapture --skip certificate:: $(if $(BEFORE),,--skip upgrade::) $(STORY)
+	IP_FAMILY=$(IP_FAMILY) WARREN_BEFORE=$(BEFORE) $(TEST) --test cluster -- --ignored --skip system:: --skip offline:: --nocapture --skip certificate:: $(if $(BEFORE),,--skip upgrade::) $(STORY)
 
 cluster-kind: deps browser cluster-tools ## Run the same tests on kind (needs Docker, not root)
 	$(MAKE) images PROFILE=$(PROFILE)
 	@./images/build $(OUT) $(TARGET)/images/next localhost/next
 	@./tests/cluster/images $(TARGET)/images
-	./tests/cluster/kind $(TARGET)/images $(TEST) --test cluster -- --ignored --skip system:: --nocapture $(STORY)
+	./tests/cluster/kind $(TARGET)/images $(TEST) --test cluster -- --ignored --skip system:: --skip offline:: --nocapture $(STORY)
 
 soak: deps test-build ## Run the long tests at full size (TREES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
 	SEEDS=$(TREES) $(TEST) --test sites trees::
@@ -153,6 +167,26 @@ images:          ## Build OCI archives in target/images, without a daemon (PREFI
 deb:             ## Build a Debian package of muc-node in target/packages
 	$(CARGO) build $(FLAGS) $(SHIPPED)
 	@./packages/deb $(OUT) $(TARGET)/packages
+
+manual:          ## Build the manual as a site in target/manual
+	@./packages/manual $(TARGET)/manual
+	@echo $(abspath $(TARGET))/manual/index.html
+
+# The kernel's name for ARCH, if that is not this machine's architecture.
+ARCH  :=
+DIST  := $(TARGET)/dist
+CROSS  = $(filter-out $(shell uname -m),$(patsubst arm64,aarch64,$(patsubst amd64,x86_64,$(ARCH))))
+TRIPLE = $(CROSS:%=%-unknown-linux-gnu)
+
+release:         ## Build the package, archive, images, charts, SBOM and checksums in target/dist (ARCH=arm64, KEY=cosign.key, PREFIX=REGISTRY/PATH, EXTRA_IMAGES)
+	$(if $(filter-out amd64 arm64,$(ARCH)),$(error ARCH must be amd64 or arm64))
+	@[ -z "$(KEY)" ] || [ -n "$(findstring ://,$(KEY))" ] || [ -r "$(KEY)" ] || { echo "error: cannot read $(KEY): create it with cosign generate-key-pair" >&2; exit 1; }
+	@[ -z "$(EXTRA_IMAGES)" ] || command -v skopeo >/dev/null || { echo "error: EXTRA_IMAGES needs skopeo: sudo apt install skopeo" >&2; exit 1; }
+	@[ -z "$(CROSS)" ] || { command -v $(CROSS)-linux-gnu-gcc && command -v qemu-$(CROSS); } >/dev/null || { echo "error: building for $(ARCH) needs:" \
+	  "sudo apt install crossbuild-essential-$(ARCH) qemu-user && rustup target add $(TRIPLE)" >&2; exit 1; }
+	@./tests/tools release >/dev/null
+	$(CARGO) build $(FLAGS) $(SHIPPED) $(if $(CROSS),--target $(TRIPLE) --config 'target.$(TRIPLE).linker="$(CROSS)-linux-gnu-gcc"')
+	@./packages/release $(TARGET)/$(TRIPLE:%=%/)$(notdir $(OUT)) $(DIST)
 
 lint: cluster-tools ## Check formatting, Rust code, dependencies, scripts, charts and workflows
 	$(CARGO) fmt --all --check

@@ -23,6 +23,7 @@ mod system {
     mod chat;
     mod company_login;
     mod harness;
+    mod manual;
     mod push_services;
     mod quick_start;
     mod store_outage;

@@ -31,3 +31,10 @@ fn missing_files_and_anchors_are_reported() {
                 [f](#absent) [`g`](absent.md) [h](cli.md#absent)\n";
     assert_eq!(broken_links(&Page::parse("docs/page.md", text)), ["#absent", "absent.md", "cli.md#absent"]);
 }
+
+#[test]
+fn links_that_releases_print_resolve() {
+    let root = Page::parse("README.md", "");
+    let links = include_str!("released_links.txt").lines().filter(|line| !line.starts_with('#'));
+    assert_eq!(links.filter(|link| !resolves(&root, link)).collect::<Vec<_>>(), [""; 0]);
+}

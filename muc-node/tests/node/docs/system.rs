@@ -1,5 +1,8 @@
 //! Runs the commands of `docs/two-sites-prosody.md` with a real Prosody, and compares their output with the page.
 
+mod arm64;
+mod machine;
+mod offline;
 mod two_machines;
 
 use std::fmt::Write as _;

@@ -34,6 +34,8 @@ fn debian_package_has_manual_pages_completions_the_web_client_and_a_private_envi
     assert!(read("usr/share/warren/web-client/LICENSES.txt").contains("preact"));
     assert!(read("usr/share/warren/web-client/index.html").contains("/client/assets/"));
 
+    assert!(read("usr/share/doc/muc-node/manual/docs/troubleshooting.html").contains("id=\"peerunreachable\""));
+
     assert!(read("DEBIAN/conffiles").lines().any(|line| line == "/etc/default/muc-node"));
     assert_eq!(root.join("etc/default/muc-node").metadata().unwrap().permissions().mode() & 0o777, 0o600);
     let (defaults, serve) = (read("etc/default/muc-node"), manual("muc-node-serve"));

@@ -9,6 +9,7 @@ mod gitops;
 mod install;
 mod invalid;
 mod lost_hub;
+mod offline;
 mod pairing;
 mod rbac;
 mod rotate;

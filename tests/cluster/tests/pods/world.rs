@@ -119,13 +119,15 @@ impl World {
 
     /// Runs a shell command, such as one copied from the docs, with this cluster's kubectl and helm on the PATH.
     pub async fn shell(&self, command: &str) -> Result<String> {
+        self.shell_within(Duration::from_secs(150), command).await
+    }
+
+    pub async fn shell_within(&self, limit: Duration, command: &str) -> Result<String> {
         let programs = Path::new(Programs::find()?.kubectl).parent().context("the path of kubectl has no parent")?;
         let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
         let mut sh = Command::new("sh");
         sh.args(["-c", command]).env("PATH", path).env("KUBECONFIG", &self.kubeconfig).env("HOME", self.dir.path());
-        let output = timeout(Duration::from_secs(150), sh.kill_on_drop(true).output())
-            .await
-            .context("the command timed out")??;
+        let output = timeout(limit, sh.kill_on_drop(true).output()).await.context("the command timed out")??;
         let text = format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
         ensure!(output.status.success(), "{command}\n{text}");
         Ok(text)

@@ -1,17 +1,11 @@
 //! Follows `docs/two-sites.md` in two network namespaces, which have no route to a DNS server.
 
-use std::fs;
-use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
-use std::path::Path;
-use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
-use tempfile::TempDir;
-use warren_test_netns::{Host, Lan};
-use warren_testkit::direct::{Connector, DirectClient, PASSWORD};
-use warren_testkit::node::binary;
+use warren_test_netns::Lan;
 
+use super::machine::Machine;
 use super::{Page, Step, matches, steps};
 
 const HUB_ROOM: &str = "bridge@rooms.hq.fleet.example";
@@ -20,67 +14,6 @@ const SHIP_ROOM: &str = "bridge@rooms.ship.fleet.example";
 const JOIN_LIMIT: Duration = Duration::from_mins(1);
 const FAKE_CLOCK: &str = "LD_PRELOAD=$(echo /usr/lib/*/faketime/libfaketimeMT.so.1) FAKETIME_TIMESTAMP_FILE=$PWD/clock \
                           FAKETIME_CACHE_DURATION=1 FAKETIME_DONT_FAKE_MONOTONIC=1";
-
-/// A host with one shell in an empty directory.
-struct Machine {
-    host: Host,
-    home: TempDir,
-    shell: Child,
-}
-
-impl Machine {
-    fn new(lan: &Lan) -> Self {
-        let host = lan.add_host().unwrap();
-        let home = tempfile::tempdir().unwrap();
-        let programs = Path::new(binary().unwrap()).parent().unwrap();
-        let shell = host
-            .command("bash")
-            .arg("-e")
-            .current_dir(&home)
-            .env_clear()
-            .env("PATH", format!("{}:{}", programs.display(), std::env::var("PATH").unwrap()))
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let mut machine = Self { host, home, shell };
-        machine.run("trap 'jobs -p | xargs -r kill; wait' EXIT");
-        machine
-    }
-
-    /// Runs commands, and returns their output.
-    fn run(&mut self, commands: &str) -> String {
-        let input = self.shell.stdin.as_mut().unwrap();
-        writeln!(input, "{{\n{commands}\n}} < /dev/null > output 2>&1; echo done").unwrap();
-        let mut line = String::new();
-        BufReader::new(self.shell.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
-        assert_eq!(line, "done\n", "{commands}\n{}\n{}", self.read("output"), self.read("muc-node.log"));
-        self.read("output")
-    }
-
-    fn read(&self, file: &str) -> String {
-        fs::read_to_string(self.home.path().join(file)).unwrap_or_default()
-    }
-
-    /// Submits the form of a sign-up link, as a browser does.
-    fn sign_up(&mut self, link: &str, name: &str) {
-        let (origin, _) = link.split_once("/join/").unwrap();
-        let form = format!("username={name}&name={name}&password={PASSWORD}");
-        self.run(&format!("curl -sSf --cacert warren/ca.crt -H 'Origin: {origin}' -d '{form}' {link}"));
-    }
-
-    async fn login(&self, name: &str, domain: &str) -> DirectClient {
-        let connector = Connector::starttls((self.host.addr(), 5222).into(), domain, &self.read("warren/ca.crt"));
-        connector.unwrap().login(name, PASSWORD).await.unwrap()
-    }
-}
-
-impl Drop for Machine {
-    fn drop(&mut self) {
-        // This closes the shell's input, so that it stops its node and exits.
-        self.shell.wait().ok();
-    }
-}
 
 /// Starts a node whose clock follows the file `clock`. `number` makes its ports and files distinct.
 fn serve_with_clock(number: u8) -> String {
@@ -140,8 +73,11 @@ fn existing_site_gets_a_ca_whose_certificate_renews_on_every_node_and_survives_a
 #[tokio::test]
 async fn two_empty_machines_share_a_room_although_the_ship_only_dials_out() {
     let lan = Lan::new().unwrap();
-    let mut hub = Machine::new(&lan);
-    let mut ship = Machine::new(&lan);
+    follow_page(&mut Machine::new(&lan), &mut Machine::new(&lan)).await;
+}
+
+/// Follows the page on two machines that have `muc-node`, and checks that their users can talk.
+pub async fn follow_page(hub: &mut Machine, ship: &mut Machine) {
     ship.run("ip rule add ipproto tcp sport 5269 blackhole");
 
     let page = Page::read("docs/two-sites.md");
@@ -153,7 +89,7 @@ async fn two_empty_machines_share_a_room_although_the_ship_only_dials_out() {
             .replace("192.0.2.1", &hub.host.addr().to_string())
             .replace("192.0.2.2", &ship.host.addr().to_string())
             .replace("CODE", &last_line);
-        let machine = if commands.starts_with("# On the hub") { &mut hub } else { &mut ship };
+        let machine = if commands.starts_with("# On the hub") { &mut *hub } else { &mut *ship };
         if commands.contains("peer join") {
             joined_at = Instant::now();
         }
@@ -185,7 +121,7 @@ async fn two_empty_machines_share_a_room_although_the_ship_only_dials_out() {
     let inbound = hub.host.run(|| TcpStream::connect_timeout(&ship_port, Duration::from_millis(300))).unwrap();
     assert!(inbound.is_err(), "the hub can dial the ship");
     ship.run("muc-node peer check hub");
-    for machine in [&mut hub, &mut ship] {
+    for machine in [hub, ship] {
         let page = machine.run(&format!("curl -sSfL --cacert warren/ca.crt https://{}:5281/", machine.host.addr()));
         assert!(page.contains("password"), "{page}");
         machine.run("muc-node status");

@@ -27,4 +27,6 @@ fn published_charts_need_no_checkout() {
     let notes = helm(&["install", "warren", &package("warren"), "--dry-run=client"]).stdout;
     let notes = String::from_utf8(notes).expect("text");
     assert!(notes.contains("helm install chat oci://ghcr.io/o/warren/charts/warren-site\n"), "{notes}");
+    let error = try_render(&package("warren-site"), &["--set", "image.registry=ship.lit"]).expect_err("no operator");
+    assert!(error.contains("helm install warren oci://ship.lit/charts/warren "), "{error}");
 }
