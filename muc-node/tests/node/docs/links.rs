@@ -27,9 +27,9 @@ fn relative_links_and_anchors_resolve() {
 #[test]
 fn missing_files_and_anchors_are_reported() {
     let text = "# The `log` command\n# The log command\n\
-                [a](#the-log-command-1) [b](cli.md#log) [c](../examples) [d](https://example.org) `[e](code)`\n\
+                [a](#the-log-command-1) [b](cli.md#log) [c](../../examples) [d](https://example.org) `[e](code)`\n\
                 [f](#absent) [`g`](absent.md) [h](cli.md#absent)\n";
-    assert_eq!(broken_links(&Page::parse("docs/page.md", text)), ["#absent", "absent.md", "cli.md#absent"]);
+    assert_eq!(broken_links(&Page::parse("docs/reference/page.md", text)), ["#absent", "absent.md", "cli.md#absent"]);
 }
 
 #[test]
