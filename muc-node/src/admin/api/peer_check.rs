@@ -30,6 +30,8 @@ const RESPONSE_ACK_TIMEOUTS: u32 = 3;
 /// With a larger difference between the clocks, rooms take prompt messages for late ones.
 const MAX_CLOCK_OFFSET: SignedDuration = SignedDuration::from_secs(10);
 const MAX_LISTED_ROOMS: usize = 10;
+const NO_ROOM_JOINED: &str = "no room is joined yet. Just after pairing, repeat this check in a minute. Otherwise none is \
+                              shared, or the shared rooms join only while occupied";
 
 type Verdict = (CheckResult, String);
 
@@ -228,7 +230,7 @@ fn rooms(peer: &PeerConfig, peerings: &[Peering]) -> Verdict {
     let names: Vec<_> = joined.filter_map(|peering| Some(peering.room.node()?.as_str())).collect();
     match names.len() {
         0 if peer.is_reserve() => (Passed, "none needs the standby at present".to_owned()),
-        0 => (Untested, "no room is joined: none is shared, or the shared rooms join only while occupied".to_owned()),
+        0 => (Untested, NO_ROOM_JOINED.to_owned()),
         count @ ..=MAX_LISTED_ROOMS => (Passed, format!("{count} joined ({})", names.join(", "))),
         count => (Passed, format!("{count} joined")),
     }
