@@ -48,14 +48,18 @@ export class Site {
 
     const serve = Object.entries(this.ports).map(([listener, port]) => `--${listener}=127.0.0.1:${port}`);
     if (options.client) serve.push(`--web-client=${options.client}`);
-    const log = fs.openSync(path.join(options.screenshots, `${options.story}-${this.domain}.log`), "w");
+    const logFile = path.join(options.screenshots, `${options.story}-${this.domain}.log`);
+    const log = fs.openSync(logFile, "w");
     // With setpriv, the node ends even if this script is killed.
     this.#node = spawn("setpriv", ["--pdeathsig=KILL", options.binary, "serve", ...serve], {
       env: this.#env,
       stdio: ["ignore", log, log],
     });
     const probe = () => fetch(`http://127.0.0.1:${this.ports.admin}/ready`).catch(() => undefined);
-    await until(`${this.domain} is ready`, async () => (await probe())?.ok);
+    await until(`${this.domain} is ready`, async () => (await probe())?.ok).catch((cause) => {
+      const status = this.#node?.exitCode ?? this.#node?.signalCode ?? "running";
+      throw new Error(`the node did not start (${status}):\n${fs.readFileSync(logFile, "utf8")}`, { cause });
+    });
   }
 
   async kill() {
