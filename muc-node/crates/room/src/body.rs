@@ -11,7 +11,6 @@ use std::ops::Range;
 use warren_xmpp::{Content, ns};
 
 pub(crate) use self::plain::without_markers;
-pub(crate) use self::verbatim::is_word_character;
 use crate::feature::retract;
 
 /// Only this many characters of a message are searched for names and included in a notification.

@@ -3,10 +3,8 @@
 use icu_properties::props::{GeneralCategory, GeneralCategoryGroup};
 
 use super::is_space;
-use super::verbatim::{
-    Block, MAX_SPAN_CHARS, before_closing_fence, blocks, category, code_span, enclosed, is_word_character,
-};
-use crate::search::is_word_by_itself;
+use super::verbatim::{Block, MAX_SPAN_CHARS, before_closing_fence, blocks, category, code_span, enclosed};
+use crate::search::{continues_word, is_word_by_itself};
 
 const EMPHASIS_MARKERS: [&str; 6] = ["***", "**", "*", "~~", "~", "_"];
 const LINK_STARTS: [&str; 5] = ["https://", "http://", "mailto:", "xmpp:", "www."];
@@ -70,7 +68,7 @@ fn starts_link(text: &str) -> bool {
 }
 
 fn link(before: &str, rest: &str) -> Option<(String, usize)> {
-    if before.ends_with(is_word_character) || !starts_link(rest) {
+    if before.ends_with(continues_word) || !starts_link(rest) {
         return None;
     }
     let len = rest.find(|c| is_space(c) || is_wide_punctuation(c) || "`\"<>".contains(c)).unwrap_or(rest.len());
@@ -130,8 +128,7 @@ fn label(before: &str, rest: &str) -> Option<(String, usize)> {
     let text = rest.strip_prefix('[')?;
     let (end, _) = text.char_indices().take(MAX_SPAN_CHARS + 1).find(|(_, c)| matches!(c, '[' | ']'))?;
     let has_target = text[end..].strip_prefix("](").is_some_and(starts_link);
-    (end > 0 && has_target && !before.ends_with(is_word_character))
-        .then(|| (spans(&text[..end]) + " ", end + "[]".len()))
+    (end > 0 && has_target && !before.ends_with(continues_word)).then(|| (spans(&text[..end]) + " ", end + "[]".len()))
 }
 
 fn short_codes(before: &str, rest: &str) -> Option<(String, usize)> {
@@ -149,5 +146,5 @@ fn short_codes(before: &str, rest: &str) -> Option<(String, usize)> {
         shown.push_str(emojis::get_by_shortcode(name).map_or(code, |emoji| emoji.as_str()));
         len += code.len();
     }
-    (len > 0 && !rest[len..].starts_with(is_word_character)).then_some((shown, len))
+    (len > 0 && !rest[len..].starts_with(continues_word)).then_some((shown, len))
 }

@@ -60,14 +60,9 @@ pub(super) fn category(c: char) -> GeneralCategory {
     CodePointMapData::<GeneralCategory>::new().get(c)
 }
 
-/// Whether the character forms one word with its like. A variation selector belongs to the preceding emoji.
-pub(crate) fn is_word_character(c: char) -> bool {
-    continues_word(c) && c != '\u{fe0f}'
-}
-
 /// The code that starts at `rest` within a line, and its length with the backticks.
 pub(super) fn code_span<'a>(before: &str, rest: &'a str) -> Option<(&'a str, usize)> {
-    if !rest.starts_with('`') || before.ends_with(|c| is_word_character(c) || "=\\`".contains(c)) {
+    if !rest.starts_with('`') || before.ends_with(|c| continues_word(c) || "=\\`".contains(c)) {
         return None;
     }
     let ticks = &rest[..rest.len() - rest.trim_start_matches('`').len()];

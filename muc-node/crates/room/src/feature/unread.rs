@@ -17,10 +17,11 @@ use warren_xmpp::{ChildRef, Content, El, ns};
 
 use self::inbox::Inbox;
 use super::{acknowledgement, urgent};
-use crate::body::{self, is_word_character};
+use crate::body;
 use crate::federation::FederationState;
 use crate::mention;
 use crate::payload::{Message, Payload};
+use crate::search::continues_word;
 use crate::state::{RoomInfo, RoomView};
 
 const PAGE_ROWS: usize = 250;
@@ -80,8 +81,7 @@ fn fold(text: &str) -> String {
 
 /// Whether `phrase` occurs in `text` as whole words.
 fn contains_phrase(text: &str, phrase: &str) -> bool {
-    let is_boundary =
-        |at: usize| !text[..at].ends_with(is_word_character) || !text[at..].starts_with(is_word_character);
+    let is_boundary = |at: usize| !text[..at].ends_with(continues_word) || !text[at..].starts_with(continues_word);
     !phrase.is_empty() && text.match_indices(phrase).any(|(at, _)| is_boundary(at) && is_boundary(at + phrase.len()))
 }
 

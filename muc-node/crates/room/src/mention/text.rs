@@ -41,10 +41,6 @@ pub(super) fn tokens(mut text: &str) -> impl Iterator<Item = &str> {
 }
 
 fn after_word(mut text: &str) -> &str {
-    // A variation selector is a combining mark, but belongs to the preceding emoji.
-    if let Some(rest) = text.strip_prefix('\u{fe0f}') {
-        return rest;
-    }
     loop {
         text = text.trim_start_matches(continues_word);
         match text.strip_prefix(['.', '-', '_', '@']) {

@@ -135,9 +135,13 @@ fn is_ignored(c: char) -> bool {
     }
 }
 
-/// Whether the character forms one word with a neighbour of the same kind.
+/// Whether the character forms one word with a neighbour of the same kind. A variation selector is a combining mark, but
+/// belongs to the preceding emoji.
 pub(crate) fn continues_word(c: char) -> bool {
-    c.is_ascii_alphanumeric() || !c.is_ascii() && (c.is_alphanumeric() || is_combining_mark(c)) && !is_word_by_itself(c)
+    if c.is_ascii() {
+        return c.is_ascii_alphanumeric();
+    }
+    (c.is_alphanumeric() || is_combining_mark(c)) && !is_word_by_itself(c) && !matches!(c, '\u{fe00}'..='\u{fe0f}')
 }
 
 /// Whether the character belongs to a script in which spaces do not delimit words, or is an emoji.

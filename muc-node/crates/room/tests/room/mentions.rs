@@ -112,6 +112,7 @@ fn styling_notifications_and_counts_name_the_same_people() {
         ("＠田中さん", &[("田中", 0, 3)]),
         ("请@ben看一下", &[("ben", 1, 5)]),
         ("❤\u{fe0f}@ben", &[("ben", 2, 6)]),
+        ("❤\u{fe0f}/@ben).rs", &[("ben", 3, 7)]),
         ("(ben/john)", &[("ben", 1, 4), ("john", 5, 9)]),
         ("[bot], go", &[("robot", 0, 5)]),
         ("ipek STRAUSS, Zoe\u{308}", &[("ipek", 0, 12), ("zoe", 14, 18)]),
