@@ -53,7 +53,7 @@ async fn follow_page(hub: &World, ship: &World) -> Result<()> {
     ship.plugin(documented("peer check hub")?).await?;
     for site in [hub, ship] {
         let peers = site.plugin(documented("peers")?).await?;
-        ensure!(peers.contains(" Joined ") && peers.contains(" paired"), "{peers}");
+        ensure!(peers.contains(" Connected ") && peers.contains(" paired"), "{peers}");
     }
     let version = concat!("--for=jsonpath={.status.site.version}=", env!("CARGO_PKG_VERSION"));
     hub.kubectl(&["wait", "fpeer", "--all", "--timeout=60s", version]).await?;
