@@ -121,6 +121,8 @@ impl Registry {
             script += commands;
         }
         let script = script.replace("registry.ship.example", HOST).replace("warren-system", &self.operator_namespace);
+        // The cluster's volumes are small.
+        let script = script.replace("storage.size=10Gi", "storage.size=1Gi");
         let file = self.dir.path().join("script");
         std::fs::write(&file, script)?;
         let pid = self.process.id().context("the registry has exited")?;
