@@ -59,14 +59,15 @@ fn site_is_upgraded_rolled_back_and_installed_from_a_private_registry() {
         chat.helm(&["test", "chat", "--timeout=90s"]).await?;
 
         chat.remove_site("chat").await?;
-        system.remove("warren").await?;
+        system.uninstall().await?;
         within(60, chat.delete()).await?;
         world::delete_crds(cluster).await?;
         let chat = World::new(cluster, "fresh").await?;
         registry.follow(&chat, &current, PAGE, &["skopeo copy", "helm install"]).await?;
         check_images(&system, &chat, VERSION).await?;
         chat.remove_site("chat").await?;
-        system.uninstall().await?;
+        // The audit log now also has the requests of the first operator after its uninstallation.
+        system.remove("warren").await?;
         tokio::try_join!(within(60, chat.delete()), within(60, system.delete()))?;
         world::delete_crds(cluster).await
     });
@@ -91,7 +92,7 @@ impl Registry {
         let dir = tempfile::tempdir()?;
         let ca = cluster.admin().with_file_name("ca.crt");
         let config = format!(
-            "{{version: 0.1, log: {{level: error, accesslog: {{disabled: true}}}}, storage: {{filesystem: {{rootdirectory: data}}}}, \
+            "{{version: 0.1, log: {{level: fatal, accesslog: {{disabled: true}}}}, storage: {{filesystem: {{rootdirectory: data}}}}, \
              http: {{addr: '{HOST}:443', tls: {{certificate: tls.crt, key: tls.key}}}}}}"
         );
         std::fs::write(dir.path().join("config.yaml"), config)?;
