@@ -325,7 +325,8 @@ impl Upgrade {
         self.check_members_stay_removed(users).await?;
 
         let bookmarks = user::bookmarks(&mut users[1]).await?;
-        let conversations: Vec<_> = bookmarks.iter().filter_map(|room| room.split_once('@')).collect();
+        let conversations = bookmarks.iter().filter(|room| room.starts_with("dm~"));
+        let conversations: Vec<_> = conversations.filter_map(|room| room.split_once('@')).collect();
         ensure!(conversations.len() == 2, "{bookmarks:?}");
         for (conversation, _) in conversations {
             if ship.log(conversation).await.iter().any(|entry| entry["body"] == "hello") {
