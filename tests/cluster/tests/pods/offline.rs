@@ -92,7 +92,7 @@ impl Registry {
         let dir = tempfile::tempdir()?;
         let ca = cluster.admin().with_file_name("ca.crt");
         let config = format!(
-            "{{version: 0.1, log: {{level: fatal, accesslog: {{disabled: true}}}}, storage: {{filesystem: {{rootdirectory: data}}}}, \
+            "{{version: 0.1, log: {{level: error, accesslog: {{disabled: true}}}}, storage: {{filesystem: {{rootdirectory: data}}}}, \
              http: {{addr: '{HOST}:443', tls: {{certificate: tls.crt, key: tls.key}}}}}}"
         );
         std::fs::write(dir.path().join("config.yaml"), config)?;
