@@ -32,7 +32,7 @@ WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/progra
 .PHONY: help run web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-fleet bench-link bench-office bench-operator bench-previous bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 help:            ## List the targets
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
+	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:[^#]*##/\t/' | expand -t 16
 
 # `exec` passes Ctrl-C to the node, and lets make wait for its clean exit.
 run: run-build   ## Run two federated sites with a web client on this machine, until Ctrl-C (HTTP_PORT=5280, XMPP_PORT=5222)
