@@ -198,7 +198,7 @@ lint: cluster-tools ## Check formatting, Rust code, dependencies, scripts, chart
 	$(WITH_TOOLS) actionlint && helm lint --strict --quiet charts/*
 
 bench-build:
-	$(CARGO) build --release --locked -p warren-muc-node -p warren-operator -p warren-bench
+	$(CARGO) build --release --locked $(SHIPPED) -p warren-bench
 
 sites-bench-build:
 	$(if $(filter release,$(PROFILE)),$(MAKE) bench-build,$(BUILD) --bin warren-bench)
