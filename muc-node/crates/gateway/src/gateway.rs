@@ -269,6 +269,9 @@ impl Gateway {
         let mut is_delivered = false;
         for slot in self.directory.sessions(&account) {
             let Some(session) = self.sessions.get_mut(*slot) else { continue };
+            if let Some(event) = event.as_ref().filter(|_| to.is_bare()) {
+                session.presence.keep_if_missed(event);
+            }
             let is_addressed = if to.is_bare() { session.presence.is_available() } else { to == *session.jid() };
             if is_addressed && event.as_ref().is_none_or(|event| session.presence.is_subscribed(event.node)) {
                 let converted = session.presence.notification_format().convert(stanza);

@@ -3,12 +3,17 @@
 //! A session subscribes to a node of its account by listing `NODE+notify` among its entity capabilities (XEP-0163
 //! section 4.2). Capabilities are not cached across sessions, so their hash need not be verified.
 
+use std::collections::VecDeque;
+
 use jid::BareJid;
 use warren_xmpp::{Content, El, IqType, Stanza, StanzaWriter, Template, ns};
 use xmpp_parsers::ns::{BOOKMARKS, BOOKMARKS2, CAPS};
 
-use crate::account::{EVENT_NODES, Invitation};
+use crate::account::{EVENT_NODES, Event, Invitation};
 use crate::notification::NotificationFormat;
+
+/// Maximum size of the events that wait for a session's first subscription. The oldest make way.
+const MAX_MISSED_BYTES: usize = 8 << 10;
 
 #[derive(Default)]
 pub(crate) struct PresenceState {
@@ -21,9 +26,16 @@ pub(crate) struct PresenceState {
     /// The id of the latest query, until the client has responded.
     pending_query: Option<Box<str>>,
     subscriptions: Vec<&'static str>,
+    /// The events since the login, until the session's first presence has shown its subscriptions. A client reads its
+    /// data before that, and would otherwise not learn of a change in between.
+    missed: Option<VecDeque<Event>>,
 }
 
 impl PresenceState {
+    pub fn new() -> Self {
+        Self { missed: Some(VecDeque::new()), ..Self::default() }
+    }
+
     pub fn is_available(&self) -> bool {
         self.available
     }
@@ -34,6 +46,20 @@ impl PresenceState {
 
     pub fn is_subscribed(&self, node: &str) -> bool {
         self.subscriptions.contains(&node)
+    }
+
+    /// Keeps the event if the session's subscriptions are still unknown.
+    pub fn keep_if_missed(&mut self, event: &Event) {
+        let Some(missed) = self.missed.as_mut().filter(|_| event.is_incremental()) else { return };
+        missed.push_back(event.clone());
+        while missed.iter().map(|event| event.message.bytes.len()).sum::<usize>() > MAX_MISSED_BYTES {
+            missed.pop_front();
+        }
+    }
+
+    /// Removes the kept events, and returns those to which the session has subscribed.
+    pub fn take_missed(&mut self) -> Vec<Event> {
+        self.missed.take().into_iter().flatten().filter(|event| self.is_subscribed(event.node)).collect()
     }
 
     /// Whether the bookmark alone would not show the conversation. profanity reads its bookmarks only at login. Gajim
@@ -48,7 +74,10 @@ impl PresenceState {
     pub fn set_available(&mut self, presence: &Content, account: &BareJid) -> Option<Template> {
         self.available = true;
         self.format = NotificationFormat::for_client(presence);
-        let caps = presence.find("c", CAPS)?;
+        let Some(caps) = presence.find("c", CAPS) else {
+            self.missed.take_if(|_| self.pending_query.is_none());
+            return None;
+        };
         let node = format!("{}#{}", caps.attr("node")?, caps.attr("ver")?);
         if self.capabilities.as_deref() == Some(&node) {
             return None;
@@ -64,15 +93,14 @@ impl PresenceState {
         *self = Self { queries: self.queries, ..Self::default() };
     }
 
-    /// Handles an IQ response for the server. Returns the nodes to which it newly subscribes the session.
-    pub fn handle_response(&mut self, response: &Stanza) -> Vec<&'static str> {
-        if self.pending_query.take_if(|id| response.head.id.as_ref() == Some(id)).is_none() {
-            return Vec::new();
-        }
+    /// Handles an IQ response for the server. If it has the session's capabilities, returns the nodes to which it
+    /// newly subscribes the session.
+    pub fn handle_response(&mut self, response: &Stanza) -> Option<Vec<&'static str>> {
+        self.pending_query.take_if(|id| response.head.id.as_ref() == Some(id))?;
         let features = response.content.find("query", ns::DISCO_INFO).map(|query| query.children()).unwrap_or_default();
         let vars: Vec<_> = features.iter().filter_map(|feature| feature.attr("var")).collect();
         let is_wanted = |node: &&str| vars.iter().any(|var| var.strip_suffix("+notify") == Some(*node));
         let previous = std::mem::replace(&mut self.subscriptions, EVENT_NODES.into_iter().filter(is_wanted).collect());
-        self.subscriptions.iter().copied().filter(|node| !previous.contains(node)).collect()
+        Some(self.subscriptions.iter().copied().filter(|node| !previous.contains(node)).collect())
     }
 }

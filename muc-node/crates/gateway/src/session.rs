@@ -155,7 +155,7 @@ impl Session {
             stalled_since: None,
             scheduled: false,
             inactive: false,
-            presence: PresenceState::default(),
+            presence: PresenceState::new(),
             blocklist: None,
         }
     }

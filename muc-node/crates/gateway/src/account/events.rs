@@ -40,7 +40,7 @@ pub struct Summary {
 }
 
 /// A notification.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Event {
     /// The message, without a recipient.
     pub message: Template,
@@ -49,6 +49,11 @@ pub struct Event {
 }
 
 impl Event {
+    /// Whether the event changes one item of a list. The other events have their node's whole content.
+    pub(crate) fn is_incremental(&self) -> bool {
+        [bookmarks::NATIVE, DISPLAYED].contains(&self.node)
+    }
+
     /// Recognises a notification of `account` among the serialised stanzas of the account service.
     pub(crate) fn parse(stanza: &[u8], account: &BareJid) -> Option<Self> {
         let message = start_tag(stanza);

@@ -55,7 +55,10 @@ impl Gateway {
             Route::Account(request) => self.outputs.push_back(Output::AccountRequest(request)),
             Route::Presence(presence) => self.handle_presence(slot, presence),
             Route::Response(response) => {
-                let nodes = session.presence.handle_response(&response);
+                let Some(nodes) = session.presence.handle_response(&response) else { return };
+                for event in session.presence.take_missed() {
+                    self.writable.extend(session.push(Outgoing::template(&event.message, &self.usage)));
+                }
                 if !nodes.is_empty() {
                     self.outputs.push_back(Output::Subscribed(session.jid().clone(), nodes));
                 }

@@ -4,28 +4,39 @@ use super::*;
 
 const NICK: &str = "http://jabber.org/protocol/nick";
 const BOOKMARKS: &str = "urn:xmpp:bookmarks:1";
+const DISPLAYED: &str = "urn:xmpp:mds:displayed:0";
 
 fn presence(version: &str) -> String {
     format!("<presence><c xmlns='http://jabber.org/protocol/caps' hash='sha-1' node='n' ver='{version}'/></presence>")
 }
 
 /// Sends a presence with new capabilities, and responds to the gateway's query with `+notify` for `nodes`.
-fn advertise(fixture: &mut Fixture, client: &Client, version: &str, nodes: &[&str]) {
+/// Returns what the client then receives.
+fn advertise(fixture: &mut Fixture, client: &Client, version: &str, nodes: &[&str]) -> String {
     let output = fixture.send(client.stream, &presence(version));
     let request = between(&output, "<iq", "</iq>");
     assert_contains(request, &format!("node='n#{version}'"));
     let features = nodes.iter().map(|node| El::new("feature").attr("var", format!("{node}+notify")));
     let query = El::ns("query", warren_xmpp::ns::DISCO_INFO).children(features);
     let result = StanzaWriter::new(warren_xmpp::IqType::Result).id(Some(between(request, "id='", "'"))).el(query);
-    fixture.send(client.stream, std::str::from_utf8(&result.finish().bytes).unwrap());
+    fixture.send(client.stream, std::str::from_utf8(&result.finish().bytes).unwrap())
+}
+
+fn publish(fixture: &mut Fixture, node: &str, id: &str) {
+    let items = format!("<items node='{node}'><item id='{id}'/></items>");
+    let event = format!("<event xmlns='http://jabber.org/protocol/pubsub#event'>{items}</event>");
+    let message = format!("<message to='alice@users.lit' type='headline' from='alice@users.lit'>{event}</message>");
+    fixture.gateway.send(message.as_bytes());
+}
+
+fn item_ids(output: &str) -> Vec<&str> {
+    output.split("<item id='").skip(1).map(|rest| rest.split_once('\'').unwrap().0).collect()
 }
 
 /// Publishes an event on each node. Returns the nodes whose event the client receives.
 fn notified(fixture: &mut Fixture, client: &Client) -> Vec<&'static str> {
     for node in [NICK, BOOKMARKS] {
-        let event = format!("<event xmlns='http://jabber.org/protocol/pubsub#event'><items node='{node}'/></event>");
-        let message = format!("<message to='alice@users.lit' type='headline' from='alice@users.lit'>{event}</message>");
-        fixture.gateway.send(message.as_bytes());
+        publish(fixture, node, "id");
     }
     let output = fixture.read(client.stream);
     assert_eq!(output.matches("<event").count(), output.matches(&format!("to='{}'", client.jid)).count());
@@ -66,4 +77,31 @@ fn last_published_items_are_requested_once_for_each_new_subscription() {
         _ => None,
     });
     assert_eq!(subscribed.collect::<Vec<_>>(), [[NICK], [BOOKMARKS]]);
+}
+
+/// A client reads its data before it sends its presence, so it would miss these changes.
+#[test]
+fn first_subscription_receives_the_changes_since_the_login() {
+    let mut fixture = Fixture::new(settings());
+    let alice = fixture.connect("alice");
+    for (node, id) in [(DISPLAYED, "a"), (NICK, "b"), (BOOKMARKS, "c"), (DISPLAYED, "d")] {
+        publish(&mut fixture, node, id);
+    }
+    assert_eq!(item_ids(&advertise(&mut fixture, &alice, "1", &[DISPLAYED, NICK])), ["a", "d"]);
+    publish(&mut fixture, BOOKMARKS, "e");
+    assert_eq!(item_ids(&advertise(&mut fixture, &alice, "2", &[DISPLAYED, BOOKMARKS])), [""; 0]);
+}
+
+#[test]
+fn only_the_newest_changes_wait_for_a_subscription() {
+    let mut fixture = Fixture::new(settings());
+    let alice = fixture.connect("alice");
+    let ids: Vec<_> = (0..1000).map(|number| number.to_string()).collect();
+    for id in &ids {
+        publish(&mut fixture, BOOKMARKS, id);
+    }
+    let output = advertise(&mut fixture, &alice, "1", &[BOOKMARKS]);
+    let received = item_ids(&output);
+    assert!((20..100).contains(&received.len()), "{received:?}");
+    assert_eq!(received, ids[ids.len() - received.len()..]);
 }
