@@ -176,6 +176,13 @@ fn two_releases_share_a_namespace() {
         releases.helm(&["uninstall", "north"]).await?;
         releases.helm(&["upgrade", "south", SITE, "--reuse-values"]).await?;
         assert_eq!(releases.list("froom").await?.keys().collect::<Vec<_>>(), ["FederatedRoom south-lobby"]);
+
+        // The first entry in `rooms` replaces the lobby, which is easy to overlook.
+        let add_room = ["upgrade", "south", SITE, "--reuse-values", "--set", "rooms.engine.title=Engine"];
+        for is_removed in [true, false] {
+            let notes = releases.helm(&add_room).await?;
+            assert_eq!(notes.contains("the room lobby is no longer declared"), is_removed, "{notes}");
+        }
         Ok(())
     });
 }
