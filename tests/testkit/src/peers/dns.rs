@@ -138,11 +138,12 @@ fn srv_name(service: &str, domain: &str) -> Result<Name> {
     format!("_{service}._tcp.{domain}.").parse().with_context(|| format!("{domain} is not a DNS name"))
 }
 
-/// Binds UDP and TCP to the same port. The port that the kernel assigns for UDP may be in use for TCP, so this retries.
+/// Binds TCP and UDP to the same port, and retries if it is in use for UDP. TCP comes first, because binding a given
+/// port would also succeed on one that is [reserved](super::Port).
 async fn bind_both(addr: Ipv4Addr) -> Result<(UdpSocket, TcpListener)> {
     for _ in 0..16 {
-        let udp = UdpSocket::bind((addr, 0)).await?;
-        if let Ok(tcp) = TcpListener::bind(udp.local_addr()?).await {
+        let tcp = TcpListener::bind((addr, 0)).await?;
+        if let Ok(udp) = UdpSocket::bind(tcp.local_addr()?).await {
             return Ok((udp, tcp));
         }
     }

@@ -2,7 +2,7 @@
 
 use std::{io::ErrorKind, time::Duration};
 
-use crate::peers::{Mode, Port, Proxy};
+use crate::peers::{Dns, Mode, Port, Proxy};
 use anyhow::{Context, Result, ensure};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -162,6 +162,18 @@ async fn reserved_port_refuses_connections_and_can_be_rebound() -> Result<()> {
         let (accepted, connected) = tokio::join!(listener.accept(), TcpStream::connect(port.addr()));
         connected?;
         accepted?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn dns_server_leaves_reserved_ports_alone() -> Result<()> {
+    let reserved = (0..400).map(|_| Port::reserve()).collect::<Result<Vec<_>>>()?;
+    for _ in 0..1000 {
+        let addr = Dns::start().await?.addr();
+        ensure!(reserved.iter().all(|port| port.addr() != addr), "the server took {addr}");
+        // The server's tasks then close its sockets.
+        tokio::task::yield_now().await;
     }
     Ok(())
 }
