@@ -46,6 +46,11 @@ helm.sh/chart: {{ include "warren.labelValue" (printf "%s-%s" .Chart.Name .Chart
 {{- $image.registry }}/{{ $program }}:{{ $image.tag | default (splitList "+" $root.Chart.AppVersion | first) }}{{ with $digest }}@{{ . }}{{ end }}
 {{- end }}
 
+{{- /* The flag that gives the other chart this release's registry, for a command that the user is told to run. */}}
+{{- define "warren.registryFlag" -}}
+{{- if ne .Values.image.registry "localhost" }} --set image.registry={{ .Values.image.registry }}{{ end }}
+{{- end }}
+
 {{- /* The annotations that stop Helm, Flux and Argo CD from deleting an object, as a YAML flow mapping. */}}
 {{- define "warren.keep" -}}
 {helm.sh/resource-policy: keep, argocd.argoproj.io/sync-options: "Prune=false,Delete=false"}

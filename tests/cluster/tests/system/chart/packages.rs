@@ -22,11 +22,13 @@ fn published_charts_need_no_checkout() {
         let local = objects(&try_render(chart, &[OPERATOR, "--set", "image.registry=ghcr.io/o/warren"]).expect(name));
         assert_eq!(packed, local);
     }
-    let error = try_render(&package("warren-site"), &[]).expect_err("no operator");
-    assert!(error.contains("helm install warren oci://ghcr.io/o/warren/charts/warren "), "{error}");
-    let notes = helm(&["install", "warren", &package("warren"), "--dry-run=client"]).stdout;
-    let notes = String::from_utf8(notes).expect("text");
-    assert!(notes.contains("helm install chat oci://ghcr.io/o/warren/charts/warren-site\n"), "{notes}");
-    let error = try_render(&package("warren-site"), &["--set", "image.registry=ship.lit"]).expect_err("no operator");
-    assert!(error.contains("helm install warren oci://ship.lit/charts/warren "), "{error}");
+    // Each chart prints the command that installs the other one, from the registry that the user has chosen.
+    for (registry, set) in [("ghcr.io/o/warren", &[][..]), ("ship.lit", &["--set", "image.registry=ship.lit"])] {
+        let source = |chart: &str| format!("oci://{registry}/charts/{chart} --set image.registry={registry}");
+        let error = try_render(&package("warren-site"), set).expect_err("no operator");
+        assert!(error.contains(&format!("helm install warren {} ", source("warren"))), "{error}");
+        let notes = helm(&[&["install", "warren", &package("warren"), "--dry-run=client"], set].concat()).stdout;
+        let notes = String::from_utf8(notes).expect("text");
+        assert!(notes.contains(&format!("helm install chat {}\n", source("warren-site"))), "{notes}");
+    }
 }
