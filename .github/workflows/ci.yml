@@ -81,14 +81,8 @@ jobs:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
-      - name: Build yesterday's images, from which the pods are upgraded
-        if: matrix.stage == 'pods'
-        run: |
-          git worktree add "$RUNNER_TEMP/before" "$(git rev-list --first-parent -1 --before='1 day ago' HEAD)"
-          make -C "$RUNNER_TEMP/before" images PROFILE=ci
-          echo "BEFORE=$RUNNER_TEMP/before" >> "$GITHUB_ENV"
       - run: >-
-          sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE,CHROMIUM,BEFORE
+          sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE,CHROMIUM
           make test-nightly ONLY=${{ matrix.stage }} FULL_SIZE=1
       - if: always()
         run: cat target/nightly/*.log
