@@ -35,7 +35,7 @@ fn steps(page: &Page) -> Vec<Step<'_>> {
         match block.language.as_str() {
             "sh" => steps.push(Step { commands: &block.text, expected: "" }),
             "text" => steps.last_mut().expect("output follows commands").expected = &block.text,
-            other => assert_eq!(other, "mermaid", "this block would not be checked:\n{}", block.text),
+            _ => panic!("this block would not be checked:\n{}", block.text),
         }
     }
     steps
