@@ -1,8 +1,10 @@
 //! Tests of `muc-node peer`, with a process for each site.
 
-mod access;
-mod all_sites;
+pub mod access;
+pub mod all_sites;
 mod audit;
+mod damage;
+mod deletions;
 mod guards;
 mod hub_change;
 mod identity;

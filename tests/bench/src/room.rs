@@ -77,6 +77,7 @@ fn now() -> Now {
 fn load_room(occupants: usize) -> Room {
     let jid = "rabbithole@rooms.wonderland.lit".parse().unwrap_or_else(|_| unreachable!("the address is valid"));
     let declared = NewRoom {
+        predecessor: None,
         jid,
         instance: RoomInstance(1 << 100),
         secret: Secret([7; 32]),

@@ -374,6 +374,7 @@ async fn check(peer: &str, output: Output, service: &dyn Service, console: &mut 
                 CheckResult::Failed => Mark::Error,
             };
             console.check(mark, format_args!("{}: {}", step.step, step.message))?;
+            step.scope.iter().try_for_each(|scope| console.line(format_args!("  {scope}")))?;
         }
     }
     let last = steps.last().context(INCOMPLETE)?;

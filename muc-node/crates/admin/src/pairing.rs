@@ -72,12 +72,15 @@ pub enum StandbyPart {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct CheckStep {
-    /// `address`, `connection`, `authentication`, `clock` or `rooms`.
+    /// `address`, `connection`, `authentication`, `clock`, `rooms` or `archives`.
     pub step: String,
     /// The step's result.
     pub result: CheckResult,
     /// The observation, and the remedy for a failure. It may quote the peer, so escape it for display.
     pub message: String,
+    /// What the step has covered, and what it leaves out.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub scope: Option<String>,
 }
 
 /// The result of a [`CheckStep`].

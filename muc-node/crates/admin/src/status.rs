@@ -252,6 +252,11 @@ pub struct Archives {
     /// The time of the latest audit that found equal archives.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub equal_at: Option<Timestamp>,
+    /// The audits cover the messages from this time on in every room. Absent if they cover all.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub since: Option<Timestamp>,
+    /// The number of quiet rooms about which the latest `peer check` has not asked the peer, because the link is slow.
+    pub skipped: u64,
     /// The number of the peer's messages that this site lacks, and that only a recovery can fetch.
     pub missing: u64,
     /// The number of rooms in which the peer lacked messages at the last audit.
@@ -266,6 +271,8 @@ impl Archives {
         self.audited += other.audited;
         self.running += other.running;
         self.equal_at = self.equal_at.max(other.equal_at);
+        self.since = self.since.max(other.since);
+        self.skipped += other.skipped;
         self.missing += other.missing;
         self.incomplete_on_peer += other.incomplete_on_peer;
         self.repaired += other.repaired;

@@ -9,6 +9,6 @@ mod signal;
 
 pub use allowance::Allowance;
 pub use audit::{Check, CheckId, Ledger, Missing, Refusals, Tally};
-pub use compare::{Comparison, describe_range};
+pub use compare::{Comparison, Readable, describe_range};
 pub use index::{Index, Item, Key, MAX_ENTRIES, Phase, Point, Range, State, authored, key_of, site_hash};
 pub use signal::{Archived, Assembly, MAX_ID_BYTES, MAX_KEYS, Piece, Request, Response, Signal, has_signal_id};

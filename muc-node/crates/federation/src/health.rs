@@ -7,7 +7,7 @@ use warren_model::{Direction, PeeringStatus, UnixMs};
 use warren_xmpp::Stanza;
 
 use crate::files::TransferFailure;
-use crate::{Gap, GapDirection, GapStatus, JoinRefusal, PeeringReason};
+use crate::{Gap, GapDirection, GapStatus, JoinRefusal, PeeringReason, Refusal};
 
 /// A snapshot of one peering.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,6 +42,7 @@ pub struct PeeringHealth<'a> {
 
 /// The results of the comparisons of one room's archive with a peer's.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct ArchiveStatus {
     /// Whether the last sync has negotiated the audit.
     pub is_audited: bool,
@@ -49,6 +50,10 @@ pub struct ArchiveStatus {
     pub is_running: bool,
     /// When an audit last found that neither room lacks a message.
     pub equal_at: Option<UnixMs>,
+    /// The audit covers the messages from this time on. It is 0 if it covers all.
+    pub since: UnixMs,
+    /// Whether the latest check on request has not asked the peer, because the link is slow and the room was quiet.
+    pub is_skipped: bool,
     /// The number of the peer's entries that this room lacks, and can take only in a recovery.
     pub missing: u64,
     /// Whether the peer lacked entries at the last audit, or has not yet learned of its loss.
@@ -70,6 +75,8 @@ pub enum PeeringEvent {
     Gap(GapDirection, Gap),
     /// This room has stopped fetching a file from the remote room.
     TransferFailed(TransferFailure),
+    /// This room has refused a message from the remote room.
+    Refused(Refusal),
     /// An audit has fetched this many messages that the room lacked.
     Repaired(u64),
 }

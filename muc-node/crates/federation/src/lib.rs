@@ -6,6 +6,7 @@
 //! | What does a peer's stanza say? | [`wire`] |
 //! | When does a room join, sync again or give up? | [`peering`] |
 //! | Which rooms may join, and for whom may a peer speak? | [`Policy`] |
+//! | May this site have this log entry? | [`access`] |
 //! | Has this message arrived before? | [`seen`], [`ids`] |
 //! | How do two occupant lists, or two archives, differ? | [`sketch`], [`archive`] |
 //! | Which peer is asked for a file, and for which block? | [`files`] |
@@ -13,6 +14,7 @@
 //! | Where is a message stored, and when is an outage announced? | [`status`], [`outage`] |
 //! | How is state stored, and kept current on a peer? | [`records`], [`versioned`] |
 
+pub mod access;
 pub mod archive;
 mod clock;
 pub mod files;
@@ -24,6 +26,7 @@ pub mod peering;
 mod policy;
 mod reason;
 pub mod records;
+mod refusal;
 pub mod seen;
 pub mod sharing;
 mod site;
@@ -44,6 +47,7 @@ pub use peering::Event;
 pub use policy::{Policy, peers_for_user};
 pub use reason::{JoinRefusal, Loss, PeeringReason};
 pub use records::{ReadId, Record, Writer};
+pub use refusal::Refusal;
 pub use seen::{Hashes, SeenMessages};
 pub use sharing::{CopyKind, Shares};
 pub use site::{Site, hosting_hub, is_gone, is_hub};

@@ -149,6 +149,9 @@ pub struct FileRow {
     pub room_jid: Option<BareJid>,
     /// The log position of the file's message.
     pub seq: Option<Seq>,
+    /// When that message was written, by the clock of its site.
+    #[serde(skip)]
+    pub sent_at: Option<UnixMs>,
     /// The progress on this site.
     pub state: FileState,
     /// When an upload ends unless it is complete and posted.
@@ -193,7 +196,7 @@ impl Quota {
 /// A room's change to one file ([`crate::Row::File`]). A change whose condition does not hold has no effect, and never
 /// fails the room's write.
 ///
-/// Except for `Attach` and `Announce`, a change applies only to a file that a peer has announced to the same room.
+/// Except for `Attach`, `Announce` and `Supplier`, a change applies only to a file that a peer has announced to the same room.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum FileChange {
     /// Ties an upload to its message, if it is this user's and has no message yet. Must follow that message's row.
@@ -210,6 +213,8 @@ pub enum FileChange {
         /// The message's log position.
         seq: Seq,
     },
+    /// Makes an upload of this room a file that the federated room supplies, because the store has lost its data.
+    Supplier(BareJid),
     /// Stores the manifest, if the file has none.
     Manifest(Box<Manifest>),
     /// Reserves space for a variant, if it has none and fits in the quota.
@@ -270,6 +275,16 @@ pub enum FileQuery {
     /// The files of a room's messages in a range of log positions, ordered by position and id. Returns
     /// `QueryResult::Files`.
     Posted {
+        /// The room.
+        room: RoomId,
+        /// The exclusive lower bound.
+        after: Seq,
+        /// The inclusive upper bound.
+        through: Seq,
+    },
+    /// Like [`Self::Posted`], for the files that have fewer bytes in the store than their record states. It lists only
+    /// those variants.
+    Damaged {
         /// The room.
         room: RoomId,
         /// The exclusive lower bound.

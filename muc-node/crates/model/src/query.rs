@@ -113,6 +113,11 @@ pub enum Query {
         /// Maximum number of rows.
         max: usize,
     },
+    /// What retention has deleted from a room's log. Returns [`QueryResult::Trimmed`].
+    Trimmed {
+        /// The room.
+        room: RoomId,
+    },
     /// Finds the message ids that are due for deletion. A room records the ids of messages from other sites to detect
     /// duplicates, and retains only the newest `keep`. Returns [`QueryResult::Position`] with the log position up to
     /// which ids can be deleted, or with 0 if there are none to delete.
@@ -193,6 +198,8 @@ pub enum QueryResult {
     Owed(Owed),
     /// Row sizes in log order.
     RowSizes(Vec<RowSize>),
+    /// What retention has deleted.
+    Trimmed(Trimmed),
     /// A position in a room log.
     Position(Seq),
     /// One log position for each requested [`ArchiveRef`], or `None` if its message does not exist.
@@ -315,6 +322,26 @@ pub struct RoomSummary {
     pub declared: Option<Retention>,
 }
 
+/// The part of a room's log that retention has deleted. Retention deletes by position, but other sites know a message by
+/// its time. A backlog puts older messages after newer ones, so the oldest remaining entry does not reveal that time.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Trimmed {
+    /// The lowest position that it has left.
+    pub low: Seq,
+    /// The latest time at which one of the deleted messages was written, or 0 if there is none. If only a release before
+    /// 0.5.0 has deleted entries, it is the time at which the oldest remaining one was logged.
+    pub newest: UnixMs,
+}
+
+impl Trimmed {
+    /// `record` is the body of [`crate::RecordRow::TRIMMED`], and `oldest` the time of the first entry from `low` on.
+    pub fn from_stored(low: Seq, record: Option<&[u8]>, oldest: Option<UnixMs>) -> Self {
+        let recorded = record.and_then(|body| Some(UnixMs(u64::from_be_bytes(body.try_into().ok()?))));
+        let estimate = if low > Seq(1) { oldest } else { None };
+        Self { low, newest: recorded.or(estimate).unwrap_or_default() }
+    }
+}
+
 /// The properties of a log row that retention needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RowSize {
@@ -322,6 +349,8 @@ pub struct RowSize {
     pub seq: Seq,
     /// When the row was logged. A row with a higher `seq` never has an earlier time.
     pub at: UnixMs,
+    /// When the row was written, by the clock of its site.
+    pub sent_at: UnixMs,
     /// Whether the row is a message.
     pub message: bool,
     /// The approximate size on disk.

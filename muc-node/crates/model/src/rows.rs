@@ -7,7 +7,7 @@ mod tombstone;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 
-pub use self::tombstone::Tombstone;
+pub use self::tombstone::{Tombstone, TombstoneClass};
 use crate::config::Affiliation;
 use crate::files::{FileChange, FileId};
 use crate::ids::{Epoch, Incarnation, RoomId, RoomInstance, Secret, Seq};
@@ -271,6 +271,9 @@ impl RecordRow {
     /// The key of the record that exists while the deletion of a `FederatedRoom` suspends the room's peerings. Its body
     /// is the last log position that the peers may still need, as eight big-endian bytes.
     pub const SUSPENDED: &str = "suspended";
+    /// The key of the record that the store writes when retention deletes entries. Its body is
+    /// [`crate::query::Trimmed::newest`], as eight big-endian bytes.
+    pub const TRIMMED: &str = "trimmed";
     /// The key of the record with a room's [`crate::CreatedWebhook`]s, which is a CBOR map by name.
     pub const WEBHOOKS: &str = "webhooks";
 }
@@ -379,8 +382,8 @@ pub enum Row {
     Room(RoomRow),
     /// Removes the room with everything that belongs to it.
     RoomGone,
-    /// Inserts or replaces the [`Tombstone`] that reserves a destroyed room's address. Also deletes expired tombstones
-    /// in the same shard, and those beyond [`Tombstone::MAX_FROM_OWNERS_PER_SHARD`].
+    /// Inserts or replaces the [`Tombstone`] that reserves a destroyed room's address. Also deletes those
+    /// beyond [`TombstoneClass::max_per_shard`].
     Tombstone(Tombstone),
     /// Replaces the vCard if the room exists. The value is canonically serialised XML, and an empty value removes the
     /// vCard.

@@ -43,6 +43,7 @@ impl Entropy {
         instance.copy_from_slice(&bits[..16]);
         secret.copy_from_slice(&bits[16..]);
         NewRoom {
+            predecessor: None,
             jid: jid.clone(),
             instance: RoomInstance(u128::from_be_bytes(instance)),
             secret: Secret(secret),

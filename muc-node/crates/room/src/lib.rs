@@ -47,7 +47,7 @@ pub use feature::{
     non_occupant_error,
 };
 pub use federation::presence::rejection;
-pub use federation::recovery::{
+pub use federation::repair::{
     awaits_recovered_room, holding, is_on_former_hub, lost_source, recreated_config, request_for_offer,
     revives_destroyed_room,
 };
@@ -65,5 +65,5 @@ pub use warren_federation::sharing::copy::{self, on_demand_upstream};
 pub use warren_federation::wire::is_peer_join;
 pub use warren_federation::{
     ArchiveStatus, CopyKind, Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth,
-    PeeringReason, Retry, received_bytes, versioned,
+    PeeringReason, Refusal, Retry, received_bytes, versioned,
 };

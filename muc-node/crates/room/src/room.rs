@@ -68,8 +68,13 @@ impl Room {
         // Start with an empty list of broadcast recipients. `ResendMembers` announces a new list, so the node discards
         // any old one that it still has for this room.
         effects.push(Effect::Out(Output::ResendMembers));
-        let NewRoom { uid, generation, config, .. } = new_room;
+        let NewRoom { uid, generation, config, predecessor, .. } = new_room;
         room.handle(Input::Config { uid, generation, config }, now, effects);
+        if let Some(destroyed_at) = predecessor {
+            room.outbox.begin(now, effects);
+            room.federation().repair().record_predecessor(destroyed_at);
+            room.outbox.finish(effects);
+        }
         room
     }
 
@@ -82,7 +87,9 @@ impl Room {
         now: Now,
         effects: &mut Vec<Effect>,
     ) -> Self {
-        let mut room = Self::create(new_room, epoch, site, now, effects);
+        // A recovery continues a lost room, for which the administrator may have cleared the address.
+        let predecessor = new_room.predecessor.filter(|_| crate::federation::repair::recreator(&join, &site).is_none());
+        let mut room = Self::create(NewRoom { predecessor, ..new_room }, epoch, site, now, effects);
         room.federation.start_upstream_timeout(&room.info, now);
         room.outbox.begin(now, effects);
         room.federation().sharing().start_copy(&join);
@@ -132,7 +139,7 @@ impl Room {
         retract::resume(&mut room, &messages);
         feature::push::resume(&mut room, &rows.records);
         if !room.log.order().runs().is_empty() && retract::may_have_older_messages(&room.info, &messages) {
-            room.federation().recovery().reload_join_history();
+            room.federation().repair().reload_join_history();
         }
         room.federation().continue_background_work();
         room.federation().sender().joins().review_reconnections(first_effect);

@@ -5,17 +5,24 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
+use warren_federation::is_plausible_timestamp;
 use warren_model::UnixMs;
 use warren_model::rows::Tombstone;
 use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, error_reply, ns};
 
 use crate::io::Site;
+use crate::room::Room;
 
 /// Creates the record that reserves the address of the destroyed `room`. `owner` is the user who destroyed it, or
 /// `None` for an administrator.
-pub(crate) fn new(room: &BareJid, owner: Option<&BareJid>, alternate: Option<&BareJid>, now: UnixMs) -> Tombstone {
-    let owner_hash = owner.map(|owner| owner_hash(room, now, owner));
-    Tombstone { jid: room.clone(), destroyed_at: now, alternate: alternate.cloned(), owner_hash }
+pub(crate) fn new(room: &Room, owner: Option<&BareJid>, alternate: Option<&BareJid>) -> Tombstone {
+    let jid = room.info.jid();
+    // The clock of another site can be ahead. A later room recognises this room's messages by their time.
+    let times = room.log.history().iter().map(|logged| logged.row.sent_at);
+    let now = room.outbox.now().wall;
+    let destroyed_at = times.filter(|time| is_plausible_timestamp(room.outbox.now(), *time)).fold(now, UnixMs::max);
+    let owner_hash = owner.map(|owner| owner_hash(jid, destroyed_at, owner));
+    Tombstone { jid: jid.clone(), destroyed_at, alternate: alternate.cloned(), owner_hash }
 }
 
 /// Returns the `gone` error if `stanza` is a join to the reserved address of a destroyed room.

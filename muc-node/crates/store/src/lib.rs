@@ -95,7 +95,7 @@ pub use search::{Indexer, SearchIndex, TermsOf};
 
 pub use sql::destroy::{DESTROYED_DOMAIN, PURGE_ROWS};
 pub use sqlite::{FileUsage, Options, Sqlite, SqliteReader};
-pub use trimmer::{Deleted, RetentionLookup, TrimObserver, Trimmer};
+pub use trimmer::{Deleted, RetentionLookup, TrimObserver, Trimmer, plan_trim};
 pub use types::{Ownership, ROW_OVERHEAD_BYTES, Resolved, Span};
 pub use work::Work;
 pub use writer::{OnCompletion, SubmitError, Submitter, Task, Writer};
@@ -138,6 +138,11 @@ pub trait Reader: Send {
     /// Reads the size and delivery state of up to `max` log rows after the position `after`, for retention.
     fn row_sizes(&mut self, room: RoomId, after: Seq, max: usize) -> Result<Vec<RowSize>, StoreError> {
         answer!(self, Query::RowSizes { room, after, max }, QueryResult::RowSizes(rows) => rows)
+    }
+
+    /// Reads what retention has deleted from a room's log ([`Query::Trimmed`]).
+    fn trimmed(&mut self, room: RoomId) -> Result<warren_model::query::Trimmed, StoreError> {
+        answer!(self, Query::Trimmed { room }, QueryResult::Trimmed(trimmed) => trimmed)
     }
 
     /// Reads a room's peerings ([`Query::Peerings`]).

@@ -119,6 +119,31 @@ impl Trimmer {
     }
 }
 
+/// The deletions that one pass of the trimmer makes in a room, for a simulation that has no threads.
+///
+/// # Errors
+///
+/// If a read fails.
+pub fn plan_trim(
+    reader: &mut dyn Reader,
+    room: &RoomSummary,
+    owner: (Shard, Epoch),
+    (retention, backlogs): (&Retention, &BacklogLookup),
+    now: UnixMs,
+) -> Result<Vec<Work>, StoreError> {
+    let mut stats = LogStats::default();
+    let mut holds = None;
+    let mut work = Vec::new();
+    loop {
+        let step = stats.next_step(reader, room, retention, (&mut holds, backlogs), now)?;
+        work.extend((step.log > Seq(0) || step.keys > Seq(0)).then(|| stats.work(room.id, owner, step.log, step.keys)));
+        // Nothing is deleted before this returns, so a search for surplus ids would find the same ones again.
+        if step.log == Seq(0) && !stats.unread {
+            return Ok(work);
+        }
+    }
+}
+
 /// Signals that the thread must exit.
 struct Stopped;
 
@@ -180,7 +205,7 @@ impl<W: Fn(Duration) -> Result<(), Stopped>> Worker<W> {
                 }
                 // A failure of this deletion needs no handling. Every trim starts at the beginning of the log, so the
                 // next one also deletes these entries.
-                let work = Work::Trim { room: room.id, shard, epoch, log, keys };
+                let work = stats.work(room.id, (shard, epoch), log, keys);
                 if self.submitter.submit(work) == Err(SubmitError::Stopped) {
                     return Err(Stopped);
                 }
@@ -223,6 +248,8 @@ struct LogStats {
     /// Whether the log may have entries after position `counted`, which must be read from the store and counted.
     unread: bool,
     misdated: Misdated,
+    /// See [`warren_model::query::Trimmed::newest`]. It is read before the first deletion.
+    newest_deleted: Option<UnixMs>,
 }
 
 /// The entries at the start of a log whose timestamps are in the future, because a clock was ahead. They are at least
@@ -253,11 +280,16 @@ impl Default for LogStats {
             keys: true,
             unread: true,
             misdated: Misdated::default(),
+            newest_deleted: None,
         }
     }
 }
 
 impl LogStats {
+    fn work(&self, room: RoomId, (shard, epoch): (Shard, Epoch), log: Seq, keys: Seq) -> Work {
+        Work::Trim { room, shard, epoch, log, keys, newest: self.newest_deleted.unwrap_or_default() }
+    }
+
     /// Updates the totals with `growth`, the writer thread's summary of newly appended log entries.
     ///
     /// The summary is used only if its entries start right after position `self.counted` and were written in the
@@ -313,7 +345,16 @@ impl LogStats {
         }
         if self.exceeds(retention) || self.oldest < cutoff {
             let rows = reader.row_sizes(room, self.trimmed, ROWS_PER_STEP)?;
-            (step.log, step.deleted) = self.select_expired(&rows, retention, holds.as_ref(), cutoff);
+            let mut selected = *self;
+            (step.log, step.deleted) = selected.select_expired(&rows, retention, holds.as_ref(), cutoff);
+            if step.log > Seq(0) {
+                let known = self.newest_deleted.map_or_else(|| reader.trimmed(room).map(|it| it.newest), Ok)?;
+                let deleted = rows.iter().filter(|row| row.message && row.seq <= step.log);
+                // A time from a clock that had jumped ahead would make all later messages count as deleted.
+                let newest = deleted.map(|row| row.sent_at).fold(known, UnixMs::max).min(now.plus(TOLERANCE));
+                selected.newest_deleted = Some(newest);
+            }
+            *self = selected;
         }
         step.more |= self.keys || step.log > Seq(0);
         Ok(step)

@@ -4,7 +4,7 @@ use jid::BareJid;
 use warren_model::files::FileChange;
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{
-    Ban, Batch, Epoch, Lane, Object, ObjectName, Path, RoomId, RoomWrite, Routed, Row, Seq, Shard, WriteId,
+    Ban, Batch, Epoch, Lane, Object, ObjectName, Path, RoomId, RoomWrite, Routed, Row, Seq, Shard, UnixMs, WriteId,
 };
 
 /// A work item: one atomic part of a group commit.
@@ -49,6 +49,8 @@ pub enum Work {
         /// The log position up to which deduplication records (the ids of messages from other sites) are deleted, or 0
         /// for none.
         keys: Seq,
+        /// Replaces [`warren_model::query::Trimmed::newest`], unless `log` is 0.
+        newest: UnixMs,
     },
     /// Deletes a bounded number of the remaining rows of a destroyed room. It is idempotent and has no effect on a live
     /// room, so the writer need not own the room's shard. The writer does not report its outcome.

@@ -63,16 +63,20 @@ pub(super) async fn run(context: &Arc<Context>, name: String, out: &Sink) -> Res
     let sent = Timestamp::now();
     let seen = probe(context, &peer, sent.subsec_nanosecond().unsigned_abs(), out).await;
     let mut verdicts = transport(&peer, &seen);
+    let mut scope = None;
     if let Some(Response::Peer(time)) = seen.response {
         verdicts.push(clock(time, sent, Timestamp::now()));
         let peerings = settled_peerings(context, &peer).await;
         verdicts.push(rooms(&peer, &peerings));
         if verdicts.iter().all(|(result, _)| *result != Failed) {
-            verdicts.push(archives::check(context, &peer, &peerings).await?);
+            let (verdict, covered) = archives::check(context, &peer, &peerings).await?;
+            verdicts.push(verdict);
+            scope = covered;
         }
     }
     for (step, (result, message)) in STEPS.into_iter().zip(verdicts) {
-        out.send(Reply::CheckStep(CheckStep { step: step.to_owned(), result, message })).await;
+        let scope = scope.take_if(|_| step == "archives");
+        out.send(Reply::CheckStep(CheckStep { step: step.to_owned(), result, message, scope })).await;
         if result == Failed {
             break;
         }

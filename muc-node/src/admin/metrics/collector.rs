@@ -103,6 +103,15 @@ fn encode_audits(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::R
     gauges(to, ("peer_archives_equal_timestamp", Some(Unit::Seconds)), help, times)?;
     let missing = peers.iter().map(|peer| (peer_label(peer), peer.summary.archives.missing));
     gauges(to, ("peer_missing_messages", None), "The peer's messages that only a recovery can fetch", missing)?;
+    let help = "Messages from the peer that rooms have refused";
+    let mut metric = to.encode_descriptor("peer_refused_messages", help, None, MetricType::Counter)?;
+    for peer in peers {
+        let [label] = peer_label(peer);
+        for (refusal, count) in &peer.refused {
+            let labels = [label, ("reason", refusal.as_str())];
+            metric.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(count, None)?;
+        }
+    }
     let help = "Messages that audits have fetched from the peer";
     let mut metric = to.encode_descriptor("peer_repaired_messages", help, None, MetricType::Counter)?;
     peers.iter().try_for_each(|peer| {

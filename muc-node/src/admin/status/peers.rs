@@ -41,6 +41,7 @@ pub(crate) struct PeerSample {
     pub gaps: [GapTotals; 2],
     /// The messages that audits have fetched since the node started.
     pub repaired: u64,
+    pub refused: BTreeMap<warren_room::Refusal, u64>,
     findings: Vec<Finding>,
 }
 
@@ -73,6 +74,8 @@ fn archives(status: ArchiveStatus, site: &Site) -> Archives {
         audited: status.is_audited.into(),
         running: status.is_running.into(),
         equal_at: status.equal_at.and_then(timestamp),
+        since: timestamp(status.since).filter(|_| status.since.0 > 0),
+        skipped: status.is_skipped.into(),
         // An open recovery may still fetch them, and has its own report.
         missing: if site.recovery.is_some() { 0 } else { status.missing },
         incomplete_on_peer: status.is_peer_incomplete.into(),
@@ -130,6 +133,7 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
             (sample.summary.bytes_sent, sample.summary.bytes_received) = (traffic.bytes_sent, traffic.bytes_received);
             (sample.lag, sample.gaps) = (traffic.lag.clone(), traffic.gaps);
             sample.repaired = traffic.repaired;
+            sample.refused.clone_from(&traffic.refused);
         }
         sample.summary.site.state =
             site_state::unpaired(link, domain).unwrap_or_else(|| site_state::of_link(config, &sample.summary));

@@ -16,7 +16,7 @@ pub(super) async fn recover(site: &Site, flags: &str) {
 }
 
 /// The bodies in the room's log that start with `#`.
-pub(super) async fn marked(site: &Site, room: &str) -> Vec<String> {
+pub async fn marked(site: &Site, room: &str) -> Vec<String> {
     let log = site.log(room).await;
     let bodies = log.iter().filter_map(|entry| entry["body"].as_str()?.strip_prefix('#'));
     let mut bodies: Vec<_> = bodies.map(str::to_owned).collect();
@@ -79,6 +79,43 @@ async fn messages_from_before_a_room_was_shared_stay_on_their_site_in_a_recovery
     recover(hub, "--trust ship.lit").await;
     assert_eq!(marked(hub, "mess").await, ["shared"]);
     assert_eq!(marked(ship, "mess").await, ["private", "shared"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn ship_gets_only_the_join_history_from_the_time_in_which_it_had_no_member() -> Result<()> {
+    for archive in ["archive: {enabled: true}", "archive: {enabled: false}"] {
+        let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
+        let declare = |hub: &Site, member: &str| {
+            let entries = format!("{{jid: alice@hq.lit, affiliation: Owner}}, {{jid: {member}, affiliation: Member}}");
+            let config = "config: {membersOnly: true, history: {maxMessages: 2}}";
+            hub.declare_room(
+                "ops",
+                &format!("{config}, affiliations: {{entries: [{entries}]}}, {archive}, {SHAREABLE}"),
+            );
+        };
+        declare(&fleet.sites[HUB], "alice@ship.lit");
+        fleet.start().await;
+        fleet.pair(HUB, SHIP, "--rooms ops").await;
+        let [hub, ship] = &fleet.sites;
+        ship.wait_until_shared().await;
+        drop(hub.say("#0").await);
+        ship.expect_once("ops", &["#0"]).await;
+
+        declare(hub, "bob@hq.lit");
+        hub.ok("reload").await;
+        ship.wait_for(&format!("log {}", ship.room("ops")), "no longer shares").await;
+        for n in 1..=6 {
+            drop(hub.say(&format!("#{n}")).await);
+        }
+        declare(hub, "bob@ship.lit");
+        hub.ok("reload").await;
+        ship.expect_once("ops", &["#6"]).await;
+        ship.wait_for("peer check hub", "✓ archives").await;
+        recover(ship, "").await;
+        assert_eq!(marked(ship, "ops").await, ["0", "5", "6"], "{archive}");
+        assert!(!ship.run("status").await.out.contains("MessagesMissing"));
+    }
     Ok(())
 }
 

@@ -26,7 +26,7 @@ async fn expect_bookmarks(site: &Site, rooms: &[&str]) -> Result<()> {
     anyhow::bail!("{} lists {list} instead of {rooms:?}", site.name())
 }
 
-pub(super) async fn add_to_all_lists(owner: &mut DirectClient, room: &str) -> Result<()> {
+pub async fn add_to_all_lists(owner: &mut DirectClient, room: &str) -> Result<()> {
     let fields = ["all-sites", "bookmark"]
         .map(|it| format!("<field var='{{{}}}{it}'><value>1</value></field>", ns::WARREN_FMUC));
     let form = format!(

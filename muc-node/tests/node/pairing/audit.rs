@@ -20,7 +20,7 @@ async fn rebuild(site: &mut Site) {
     site.lose_store().await;
 }
 
-async fn expect_marked(site: &Site, body: &str) {
+pub(super) async fn expect_marked(site: &Site, body: &str) {
     let description = format!("{body} on {}", site.name());
     eventually(&description, async || marked(site, "ops").await.iter().any(|it| it == body)).await;
 }

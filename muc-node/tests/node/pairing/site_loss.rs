@@ -28,9 +28,10 @@ async fn follow(site: &Site, text: &str) {
     site.wait_until(command, |printed| without_measurements(printed).eq(without_measurements(output))).await;
 }
 
-/// A link's rate and bytes differ from run to run.
+/// A link's rate and bytes, and the start of the compared period, differ from run to run.
 fn without_measurements(text: &str) -> impl Iterator<Item = &str> {
-    text.lines().map(|line| line.split_once(" (fast, ").map_or(line, |(start, _)| start))
+    text.lines()
+        .map(|line| [" (fast, ", ": the ids of "].iter().find_map(|it| line.split_once(it)).map_or(line, |it| it.0))
 }
 
 /// Puts the saved identity among the manifests, and refers to it.

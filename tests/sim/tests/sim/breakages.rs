@@ -318,7 +318,7 @@ fn detects_rebuilt_hub_that_does_not_recover() {
 #[test]
 fn detects_recovery_that_does_not_end() {
     let mut plan = fleets(|plan, fleet| rebuilds_hub(plan, fleet) && fleet.standby.is_none()).next().unwrap();
-    let just_before_the_end = plan.end_time() - 100_000;
+    let just_before_the_end = plan.end_time() - 2_000_000;
     plan.swarm.as_mut().unwrap().store_losses[0].recovery.as_mut().unwrap().at = just_before_the_end;
     assert!(violates(plan, None, &["recovery never ended"]));
 }

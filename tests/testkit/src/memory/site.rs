@@ -9,6 +9,7 @@ use anyhow::{Context, Result, bail};
 use jid::BareJid;
 use warren_control::{Change, RoomDeletion};
 use warren_mesh::Input as MemberInput;
+use warren_model::backlog::BacklogLimits;
 use warren_model::config::{ComponentConfig, S2sConfig, Transport};
 use warren_model::notification::PushRequest;
 use warren_model::{
@@ -18,7 +19,8 @@ use warren_model::{
 use warren_node::host::Epochs;
 use warren_node::{Input, Node, Outcome, Request, Settings, StoredState, admin};
 use warren_store::{
-    Assignment, Backend, Claim, Cluster, ClusterView, CommitError, Incarnation, Join, Memory, Ownership, Reader, Work,
+    Assignment, Backend, BacklogLookup, Claim, Cluster, ClusterView, CommitError, Incarnation, Join, Memory, Ownership,
+    Reader, Work, plan_trim,
 };
 use warren_xmpp::direct::Delivery;
 use warren_xmpp::{Decoder, Event, Limits, Stanza, ns};
@@ -271,6 +273,22 @@ impl MemorySite {
             Some(Outcome::Failed(reason)) => bail!("the change failed: {reason}"),
             None => bail!("the change got no response"),
         }
+    }
+
+    /// Makes one pass of the trimmer over the room `jid`, on a site with one node. Each peer has the default backlog limits.
+    pub fn trim(&mut self, jid: &BareJid, retention: &Retention, now: Now) -> Result<()> {
+        let Some(Member { lane, .. }) = self.running.as_ref().and_then(|running| running.nodes.first()) else {
+            return Ok(());
+        };
+        let lane = *lane;
+        let epoch = self.store.backlog()?.lanes.iter().find(|row| row.lane == lane).context("no lane")?.epoch;
+        let rooms = self.store.rooms(&self.domain, None, usize::MAX)?;
+        let Some(room) = rooms.iter().find(|room| room.jid == *jid) else { return Ok(()) };
+        let backlogs: BacklogLookup = Box::new(|_| Some(BacklogLimits::default()));
+        for work in plan_trim(&mut self.store, room, (Shard::of(jid), epoch), (retention, &backlogs), now.wall)? {
+            self.commit(lane, work)?;
+        }
+        Ok(())
     }
 
     /// Runs an administrator's command on the node at `index`, and returns the node's result.

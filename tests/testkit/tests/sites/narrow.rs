@@ -1,8 +1,9 @@
-//! The narrow simulator: one room on three or four sites, through outages, losses of data and recoveries. One oracle
-//! judges the result. A failing plan is shrunk and printed, and belongs in `regressions` once it passes.
+//! The narrow simulator: one room on three or four sites, through outages, losses of data and recoveries, or through
+//! deliberate deletions and withdrawals. One oracle judges the result. A failing plan is shrunk and printed, and belongs in `regressions` once it passes.
 //!
 //! `SEED=7` runs that seed, and traces the shrunk plan if it fails. `SEEDS=800` runs 800 seeds, starting at `SEED` or 0.
 
+mod deliberate;
 mod fleet;
 mod oracle;
 mod plan;

@@ -46,6 +46,9 @@ pub struct Check {
     /// The receiver should send its own check before it responds.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub mutual: bool,
+    /// The sender has removed or erased messages that no entry in the tally names, so the receiver should compare them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub removals: bool,
 }
 
 /// The end of a check in this room's log.
@@ -75,6 +78,9 @@ pub struct Ledger {
     pub must_check: bool,
     /// The room must compare its whole archive with the peer's.
     pub must_compare: bool,
+    /// The next check needs [`Check::removals`].
+    #[serde(default)]
+    pub has_removals: bool,
     pub equal_at: Option<UnixMs>,
     pub refusals: Refusals,
 }
@@ -110,13 +116,6 @@ impl Ledger {
         is_first || is_out_of_step
     }
 
-    /// Starts afresh if the peer is a new room, without telling it of a loss.
-    pub fn forget_other_session(&mut self, session: Option<RoomInstance>) {
-        if self.session != session {
-            *self = Self { issued: self.issued, ..Self::default() };
-        }
-    }
-
     /// Records that this room has lost entries.
     pub fn on_loss(&mut self, now: UnixMs) {
         self.intact_since = self.intact_since.map(|since| since.max(now));
@@ -148,11 +147,12 @@ impl Ledger {
     }
 
     pub fn begin_check(&mut self, tally: Tally, mutual: bool, now: UnixMs) -> Check {
-        Check { id: self.issue(now), base: self.confirmed.id, tally, mutual }
+        Check { id: self.issue(now), base: self.confirmed.id, tally, mutual, removals: self.has_removals }
     }
 
     pub fn confirm(&mut self, id: CheckId, through: Seq) {
         self.confirmed = Checkpoint { id, through };
+        self.has_removals = false;
     }
 
     /// The position after which the messages of the peer's check start in this room's log. `None` if either room has

@@ -1,10 +1,11 @@
 //! Range-based set reconciliation. One site sends the digest of a range, and its source responds with the keys in that
 //! range, or with the digests of its parts.
 
-use warren_model::UnixMs;
+use warren_model::{LogKind, UnixMs};
 
-use super::index::{Index, Item, Point, Range, digest};
+use super::index::{Index, Item, Point, Range, digest, site_hash};
 use super::signal::{MAX_KEYS, MAX_PARTS, Response};
+use crate::access::{Arrival, Entry, Permit, Reader, Role};
 
 /// A range is listed if it has no more entries than this, or if the peer lacks most of them.
 const MAX_LISTED_IF_SIMILAR: usize = 24;
@@ -50,16 +51,55 @@ impl Comparison {
     }
 }
 
-/// The source's response for one range. `theirs` is the digest and the number of the peer's entries in it, and
-/// `is_upstream` is whether the peer is an upstream room.
+/// Asks for the permits of the entries in an index.
+pub struct Readable<'access, 'peer> {
+    reader: Reader<'access, 'peer>,
+    site: u64,
+    is_on_standby: bool,
+}
+
+impl<'access, 'peer> Readable<'access, 'peer> {
+    pub fn new(reader: Reader<'access, 'peer>, is_on_standby: bool) -> Self {
+        Self { site: site_hash(reader.peer()), reader, is_on_standby }
+    }
+
+    pub fn role(&self) -> Role {
+        self.reader.role()
+    }
+
+    /// Whether the peer has written the entry.
+    pub fn is_own(&self, item: &Item) -> bool {
+        item.site == self.site
+    }
+
+    pub fn permit<'a>(&self, (time, _): Point, item: &'a Item) -> Option<Permit<'a, Item>>
+    where
+        'peer: 'a,
+    {
+        let arrival = if item.is_recovered {
+            Arrival::Recovered(time)
+        } else if self.is_on_standby && item.is_from_upstream && item.kind == LogKind::Message {
+            Arrival::FromHub(item.written_at)
+        } else {
+            Arrival::InSequence
+        };
+        self.reader.permit(Entry { seq: item.seq, arrival, is_own: self.is_own(item) }, item)
+    }
+}
+
+/// The source's response for one range. `theirs` is the digest and the number of the peer's entries in it. The response
+/// covers the entries that the peer may have and has asked for. `is_upstream` is whether the peer is an upstream room.
 pub fn describe_range(
     index: &Index,
     range: Range,
     theirs: (u64, usize),
-    is_readable: impl Fn(Point, &Item) -> bool,
+    readable: &Readable<'_, '_>,
+    is_wanted: impl Fn(Point, &Item) -> bool,
     is_upstream: bool,
 ) -> Response {
-    let items: Vec<_> = index.range(range).filter(|(point, item)| is_readable(**point, item)).collect();
+    let is_listed =
+        |(point, item): &(&Point, &Item)| is_wanted(**point, item) && readable.permit(**point, item).is_some();
+    let items: Vec<_> = index.range(range).filter(is_listed).collect();
     if digest(items.iter().copied()) == theirs {
         return Response::Equal;
     }

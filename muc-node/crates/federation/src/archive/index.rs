@@ -6,7 +6,7 @@ use std::time::Duration;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use warren_model::{LogKind, LogRow, Retention, Seq, UnixMs};
+use warren_model::{LogKind, LogRow, Seq, UnixMs};
 
 use crate::ids::long_form;
 
@@ -64,6 +64,8 @@ pub struct Item {
     pub site: u64,
     /// The [`authored`] hash of the id that the client chose. It identifies a message whose stanza id a site replaced.
     pub alias: u64,
+    /// When it was written, for [`crate::access::Arrival::FromHub`].
+    pub written_at: UnixMs,
     pub is_from_upstream: bool,
     pub is_recovered: bool,
 }
@@ -102,6 +104,8 @@ pub enum Phase {
         after: Seq,
         through: Seq,
     },
+    /// The scan has ended, and the room reads what retention has deleted by now.
+    Scanned,
     Ready,
 }
 
@@ -118,10 +122,8 @@ pub struct Index {
     notices: BTreeMap<Seq, UnixMs>,
     /// The lowest position that retention has left.
     pub low: Seq,
-    /// The time of the first entry from there on.
-    low_at: Option<UnixMs>,
-    scanned_rows: u64,
-    scanned_bytes: u64,
+    /// The time of the newest message that has expired in place, or that did not fit in the index.
+    pub omitted_through: UnixMs,
     /// The oldest entries are left out.
     pub is_partial: bool,
 }
@@ -164,25 +166,6 @@ impl Index {
         between.find(|(_, at)| **at > time).map(|(seq, _)| *seq).or(newer)
     }
 
-    /// The time before which an absent entry may be one that a limit on the size has removed.
-    pub fn complete_since(&self, retention: &Retention) -> UnixMs {
-        let is_full = retention.max_age.is_none()
-            || retention.max_messages.is_some_and(|max| self.scanned_rows >= u64::from(max))
-            || retention.max_bytes.is_some_and(|max| self.scanned_bytes >= max / 4);
-        match self.items.keys().next() {
-            Some((oldest, _)) if self.is_partial => UnixMs(oldest.0.saturating_add(1)),
-            _ if self.low > Seq(1) && is_full => self.low_at.unwrap_or_default(),
-            _ => UnixMs(0),
-        }
-    }
-
-    /// Counts a row that the first scan of the log has read.
-    pub fn count_scanned(&mut self, row: &LogRow) {
-        self.low_at.get_or_insert(row.sent_at);
-        self.scanned_rows += 1;
-        self.scanned_bytes += row.payload.len() as u64;
-    }
-
     /// Adds a notice, which stays on its site and so takes no part in a comparison.
     pub fn add_notice(&mut self, row: &LogRow) {
         self.notices.insert(row.seq, row.at);
@@ -210,8 +193,9 @@ impl Index {
         let known = self.items.entry((time, key)).or_insert(item);
         known.state = known.state.max(item.state);
         if self.items.len() > MAX_ENTRIES
-            && let Some(((_, oldest), _)) = self.items.pop_first()
+            && let Some(((time, oldest), _)) = self.items.pop_first()
         {
+            self.omitted_through = self.omitted_through.max(time);
             self.times.remove(&oldest);
             self.is_partial = true;
         }

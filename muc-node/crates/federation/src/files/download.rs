@@ -224,7 +224,7 @@ fn resume_hasher(checkpoint: &[u8]) -> Option<Sha256> {
     Sha256::deserialize(&SerializedState::<Sha256>::try_from(checkpoint).ok()?).ok()
 }
 
-/// The cause of a file's state `Unavailable`.
+/// Why this site lacks a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TransferFailure {
     /// The original exceeds this site's limit.
@@ -242,6 +242,8 @@ pub enum TransferFailure {
     UnknownToPeer,
     /// The room no longer exchanges files with a peer that may have the file.
     NoSupplier,
+    /// The store has lost data of the file.
+    Damaged,
 }
 
 impl fmt::Display for TransferFailure {
@@ -254,6 +256,7 @@ impl fmt::Display for TransferFailure {
             Self::Corrupt => f.write_str("its data does not match its size or hash; upload it again"),
             Self::FailedAtPeer => f.write_str("the peer could not obtain it; see that site's log"),
             Self::UnknownToPeer => f.write_str("the peer has deleted it, or does not share it with this site"),
+            Self::Damaged => f.write_str("this site's store has lost its data; the room asks its peers for it"),
             Self::NoSupplier => f.write_str("the room no longer exchanges files with the peer"),
         }
     }

@@ -25,9 +25,12 @@ pub enum Signal {
     /// The sender asks its hub to host it.
     Move(Box<Part>),
     Withdraw(Box<Header>, Withdrawal),
-    /// The copy has this version. `has_versions` is false if it applies offers in the order of their arrival.
+    /// The copy has this version.
     Accepted {
+        /// False if the sender applies offers in the order of their arrival.
         has_versions: bool,
+        /// The sender has applied the offer. A declared room at a copy's address only acknowledges it.
+        is_applied: bool,
     },
     Newer(Objection),
     /// A recovering source asks for the copy's state.
@@ -56,7 +59,7 @@ impl Signal {
             "withdraw" => withdraw(Withdrawal::Unshared),
             "move" => Self::Move(Part::read(child)?.into()),
             "detach" => withdraw(Withdrawal::Detach),
-            "accepted" => Self::Accepted { has_versions: flag("versions") },
+            "accepted" => Self::Accepted { has_versions: flag("versions"), is_applied: flag("applied") },
             "newer" => Self::Newer(Objection::read(child)),
             "describe" => Self::Describe(Header::read(child).into()),
             "state" => Self::State(Part::read(child)?.into()),

@@ -67,6 +67,8 @@ pub struct Resumed {
     pub is_complete: Option<bool>,
     /// The upstream room has synced with the downstream room before, but has none of its messages.
     pub has_nothing: bool,
+    /// An earlier room at the upstream room's address was destroyed on purpose, so a new session is no sign of a loss.
+    pub follows_destruction: bool,
     /// A standby that names no message of a room has received none for this long, or ever if it is `None`.
     pub remembers: Option<Duration>,
 }
@@ -89,6 +91,7 @@ impl Control {
                     p: text("p"),
                     is_complete,
                     has_nothing,
+                    follows_destruction: child.attr("destroyed").is_some(),
                     remembers: child.attr("remembers").and_then(|value| value.parse().ok()).map(Duration::from_secs),
                 })
             }

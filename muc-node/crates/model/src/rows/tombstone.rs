@@ -9,6 +9,8 @@ use crate::UnixMs;
 
 /// Marks the address of a deliberately destroyed room. Without it, the first client to rejoin automatically would create
 /// a new room there and own it.
+///
+/// It outlasts that reservation, because a peer can return at any time with the room's messages or with an old offer.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tombstone {
     /// The room's address.
@@ -28,18 +30,36 @@ pub struct Tombstone {
 impl Tombstone {
     /// How long the address stays reserved.
     pub const LIFETIME: Duration = Duration::from_hours(24);
-    /// Maximum number of tombstones per shard for rooms that their owners destroyed. The oldest are dropped first.
-    pub const MAX_FROM_OWNERS_PER_SHARD: usize = 64;
-    /// The same for withdrawn copies. Those do not expire, because their source may be restored from any backup.
-    pub const MAX_COPIES_PER_SHARD: usize = 1024;
 
-    /// Whether the room was a withdrawn copy, whose name has the form `NAME%DOMAIN`.
-    pub fn is_copy(&self) -> bool {
-        self.owner_hash.is_some() && self.jid.as_str().contains('%')
+    /// Who has caused the destruction.
+    pub fn class(&self) -> TombstoneClass {
+        match self.owner_hash {
+            None => TombstoneClass::Administrator,
+            Some(_) if self.jid.as_str().contains('%') => TombstoneClass::Source,
+            Some(_) => TombstoneClass::Owner,
+        }
     }
 
     /// Whether the address is still reserved.
     pub fn is_active(&self, now: UnixMs) -> bool {
         now < self.destroyed_at.plus(Self::LIFETIME)
+    }
+}
+
+/// Who has destroyed a room. The store limits each class separately, so that none displaces another.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TombstoneClass {
+    /// An administrator, or the deletion of a `FederatedRoom`.
+    Administrator,
+    /// One of the room's owners.
+    Owner,
+    /// The source of a copy, by a withdrawal. The name of such a copy has the form `NAME%DOMAIN`.
+    Source,
+}
+
+impl TombstoneClass {
+    /// The store keeps this many of the newest tombstones in each shard.
+    pub fn max_per_shard(self) -> usize {
+        if self == Self::Owner { 64 } else { 1024 }
     }
 }

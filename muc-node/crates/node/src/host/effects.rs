@@ -141,10 +141,20 @@ impl HostedRoom {
     /// Creates a room that has a configuration object but does not exist in the store yet.
     pub(super) fn create(&mut self, declared: &NewRoom, item: QueuedInput, cx: &mut Cx<'_>) {
         let mut effects = Vec::new();
-        let room = Room::create(declared.clone(), self.epoch, cx.shared.site.clone(), cx.now, &mut effects);
+        let room = Room::create(
+            self.with_predecessor(declared.clone()),
+            self.epoch,
+            cx.shared.site.clone(),
+            cx.now,
+            &mut effects,
+        );
         self.activate(room, cx);
         self.queue_effects(effects, Entry { item: Some(item), ..Entry::default() }, cx);
         self.report_unhealthy_paths(cx);
+    }
+
+    pub(super) fn with_predecessor(&self, room: NewRoom) -> NewRoom {
+        NewRoom { predecessor: self.tombstone.as_ref().map(|tombstone| tombstone.destroyed_at), ..room }
     }
 
     /// Passes one input to the room and queues the effects. Does nothing unless the room is live.

@@ -184,7 +184,14 @@ impl HostedRoom {
                 Ok(declared) => {
                     let mut effects = Vec::new();
                     let site = cx.shared.site.clone();
-                    let room = Room::create_by_join(declared, join, self.epoch, site, cx.now, &mut effects);
+                    let room = Room::create_by_join(
+                        self.with_predecessor(declared),
+                        join,
+                        self.epoch,
+                        site,
+                        cx.now,
+                        &mut effects,
+                    );
                     self.activate(room, cx);
                     self.queue_effects(effects, Entry { item: Some(item), ..Entry::default() }, cx);
                     self.report_unhealthy_paths(cx);

@@ -14,7 +14,7 @@ use jid::BareJid;
 use warren_model::gcra::{Gcra, Rate};
 use warren_model::{Now, PeerTimers, PeeringStatus};
 use warren_room::{
-    Effect, GapCause, JoinRefusal, PeeringEvent, PeeringHealth, PeeringReason, Room, Site, received_bytes,
+    Effect, GapCause, JoinRefusal, PeeringEvent, PeeringHealth, PeeringReason, Refusal, Room, Site, received_bytes,
 };
 use warren_xmpp::Stanza;
 use warren_xmpp::broadcast::Output;
@@ -30,6 +30,8 @@ use refusals::Refusals;
 const MAX_UNKNOWN_SITES: usize = 8;
 const UNKNOWN_SITE_LOG_RATE: Rate = Rate::per_minute(6);
 const FAILED_TRANSFER_LOG_RATE: Rate = Rate::per_minute(10);
+/// For each peer and reason. A line has the total, which includes the refusals that were not logged.
+const REFUSAL_LOG_RATE: Rate = Rate::per_minute(10);
 
 /// The measurements of one node.
 #[derive(Debug, Default)]
@@ -48,6 +50,7 @@ struct Peer {
     refusals: Refusals,
     log: ChangeLog,
     failed_transfer_log: Gcra,
+    refusal_logs: BTreeMap<Refusal, Gcra>,
 }
 
 /// The traffic between this node's rooms and one peer site, since the node started.
@@ -64,6 +67,8 @@ pub struct PeerTraffic {
     pub gaps: [GapTotals; 2],
     /// The messages that audits have fetched from the peer.
     pub repaired: u64,
+    /// The peer's messages that rooms have refused.
+    pub refused: BTreeMap<Refusal, u64>,
 }
 
 /// The messages that retention has deleted before they reached the other site.
@@ -231,6 +236,17 @@ impl Monitor {
                 {
                     let GapTotals { gaps, messages } = &mut peer.traffic.gaps[*direction as usize];
                     (*gaps, *messages) = (*gaps + 1, messages.saturating_add(gap.messages));
+                }
+            }
+            PeeringEvent::Refused(refusal) => {
+                let Some(peer) = self.peer(domain, site) else { return };
+                let total = peer.traffic.refused.entry(*refusal).or_default();
+                *total += 1;
+                let limiter = peer.refusal_logs.entry(*refusal).or_default();
+                if limiter.fits_at(1, REFUSAL_LOG_RATE) <= now.mono {
+                    limiter.charge(1, REFUSAL_LOG_RATE, now.mono);
+                    let reason = refusal.as_str();
+                    tracing::info!(%room, peer = %remote, reason, total, "refused a message, because {refusal}");
                 }
             }
             PeeringEvent::Repaired(messages) => {

@@ -32,7 +32,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
             Response::Done(Impact::on_room(room.occupants.any_local(), 0))
         }
         RoomCommand::FetchFile(id) => Response::Done(room.federation().files().fetch_file(*id)?),
-        RoomCommand::Audit(domain) => Response::Done(room.federation().recovery().audit_now(domain)),
+        RoomCommand::Audit(domain) => Response::Done(room.federation().repair().audit_now(domain)),
         RoomCommand::Erase(step) => erase::run(room, step)?,
         RoomCommand::AddWebhook(name, webhook) => Response::Done(webhook::add(room, name, webhook)?),
         RoomCommand::RevokeWebhook(name) => Response::Done(webhook::revoke(room, name)?),

@@ -11,7 +11,7 @@ use warren_model::{Affiliation, History, Now, OwnersConfig, RoomConfig, RoomCrea
 use warren_xmpp::{Kind, PresenceType, Stanza, ns};
 
 use super::{Incoming, config, conversation, destroy, service_ban};
-use crate::federation::{recovery, sharing};
+use crate::federation::{repair, sharing};
 use crate::io::{Deletion, Site};
 use crate::room::Room;
 use crate::state::{Affiliations, RoomInfo};
@@ -25,7 +25,7 @@ pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'
     if head.to.as_ref().is_some_and(is_conversation) {
         return conversation::creator(stanza, site).ok_or(conversation::NOT_A_MEMBER.into());
     }
-    if let Some(service) = recovery::recreator(stanza, site) {
+    if let Some(service) = repair::recreator(stanza, site) {
         return Ok(service);
     }
     if sharing::is_move_request(stanza) {

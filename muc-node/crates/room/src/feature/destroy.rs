@@ -10,7 +10,6 @@ use crate::io::{Deletion, Effect};
 use crate::payload::{Cause, Leave};
 use crate::render::leave_presence;
 use crate::room::Room;
-use crate::state::{Outbox, RoomInfo};
 
 pub(super) const FEATURE: Feature = Feature { vars: &[], handle };
 
@@ -36,7 +35,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let children = destroy.children();
     let text = |name: &str| children.iter().find(|child| child.name == name).map(|child| child.text());
     let (reason, password) = (text("reason"), text("password"));
-    reserve_address(&room.info, &mut room.outbox, Some(&incoming.from.to_bare()), alternate.as_ref());
+    reserve_address(room, Some(&incoming.from.to_bare()), alternate.as_ref());
     destroy_room(
         room,
         Deletion::ByOwner,
@@ -49,16 +48,11 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 
 /// Stores a tombstone, which prevents other users from creating a room at this address for a while. Call this before
 /// destroying a room at the request of an owner or an administrator. `owner` is `None` for an administrator.
-pub(super) fn reserve_address(
-    info: &RoomInfo,
-    outbox: &mut Outbox,
-    owner: Option<&BareJid>,
-    alternate: Option<&BareJid>,
-) {
+pub(super) fn reserve_address(room: &mut Room, owner: Option<&BareJid>, alternate: Option<&BareJid>) {
     // Two kinds of room need no reservation. A locked room is new, and only its creator knows it. An on-demand room
     // only mirrors a room of another site.
-    if !info.is_locked() && !info.is_on_demand() {
-        outbox.persist(Row::Tombstone(crate::tombstone::new(info.jid(), owner, alternate, outbox.now().wall)));
+    if !room.info.is_locked() && !room.info.is_on_demand() {
+        room.outbox.persist(Row::Tombstone(crate::tombstone::new(room, owner, alternate)));
     }
 }
 
@@ -74,7 +68,7 @@ pub(crate) fn destroy_room(
     if room.info.has_declaration() {
         // A room that has a FederatedRoom resource gets here only when that resource is deleted. Reserve the address,
         // as if an administrator had destroyed the room.
-        reserve_address(&room.info, &mut room.outbox, None, None);
+        reserve_address(room, None, None);
     }
     let mut destroy = El::ns("destroy", ns::MUC_USER).attr_opt("jid", alternate.map(|(jid, _)| jid.as_str()));
     if let Some(password) = alternate.and_then(|(_, password)| password) {

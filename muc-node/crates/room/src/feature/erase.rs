@@ -171,6 +171,7 @@ pub(crate) fn redact_page(room: &mut Room, erasure: &mut Erasure, page: &[LogRow
     }
     retract::repeat_lookups(room);
     room.federation().sequence().repeat_held_scan();
+    room.federation().repair().audit_after_erasure();
     Ok(())
 }
 

@@ -33,7 +33,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 
 /// Destroys the room for an administrator, and reserves its address.
 pub(super) fn destroy(room: &mut Room, reason: Option<&str>) {
-    destroy::reserve_address(&room.info, &mut room.outbox, None, None);
+    destroy::reserve_address(room, None, None);
     destroy::destroy_room(room, Deletion::ByAdministrator, reason, None, None);
 }
 

@@ -14,6 +14,7 @@ use warren_model::Now;
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, PresenceType, StanzaWriter};
 
+use super::access::Permits;
 use super::files::Transfers;
 use super::join::Announcements;
 use super::removal::Erasures;
@@ -155,6 +156,10 @@ impl<'a, S> PeerFeature<'a, S> {
         Topology::new(self.room.info, self.room.federation, self.room.occupants)
     }
 
+    pub(super) fn permits(&self) -> Permits<'a> {
+        Permits { info: self.room.info, log: self.room.log, state: self.room.federation, now: self.now }
+    }
+
     /// Sends a control stanza behind the room's earlier stanzas.
     pub(super) fn send_control(&mut self, peer: &BareJid, fmuc: El) {
         self.send_control_as(peer, PeerClass::Ordered, fmuc.children(self.room.federation.conversation_delivery(peer)));
@@ -175,6 +180,10 @@ impl Room {
     pub(super) fn sender(&mut self) -> Sender<'_> {
         let Self { info, log, occupants, affiliations, hooks, delivery, federation, peer_features, outbox, .. } = self;
         Sender { info, log, occupants, affiliations, hooks, delivery, federation, peer_features, outbox }
+    }
+
+    pub(super) fn permits(&self) -> Permits<'_> {
+        Permits { info: &self.info, log: &self.log, state: &self.federation, now: self.outbox.now() }
     }
 
     pub(super) fn status(&mut self) -> PeerFeature<'_, DeliveryStatus> {

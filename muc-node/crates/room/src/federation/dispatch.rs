@@ -13,8 +13,8 @@ use super::conversation::Conversation;
 use super::files::Transfers;
 use super::join::{self, Joins};
 use super::presence::Presence;
-use super::recovery::Recovery;
 use super::removal::{Erasures, Removal};
+use super::repair::Repair;
 use super::sequence::Sequence;
 use super::sharing::Sharing;
 use super::status::{DeliveryStatus, Health};
@@ -42,8 +42,8 @@ impl<'a> Federation<'a> {
         self.room.sequence()
     }
 
-    pub(crate) fn recovery(self) -> Recovery<'a> {
-        self.room.recovery()
+    pub(crate) fn repair(self) -> Repair<'a> {
+        self.room.repair()
     }
 
     pub(crate) fn sharing(self) -> Sharing<'a> {
@@ -85,7 +85,7 @@ impl<'a> Federation<'a> {
     /// Offers a stanza to the parts that handle it even without a peering, and then handles it if it is from a peer.
     /// Returns false if it is a user's stanza.
     pub(crate) fn intercept(&mut self, stanza: &Stanza, from: &Jid) -> bool {
-        if self.room.recovery().intercept_for_recovery(stanza, from)
+        if self.room.repair().intercept_for_repair(stanza, from)
             || self.room.conversation().intercept_for_conversation(stanza, from)
             || self.room.sharing().handle_sharing_error(stanza, from)
         {
@@ -230,8 +230,8 @@ impl<'a> Federation<'a> {
             Control::Gone
                 if self.room.federation.peering(peer).is_some_and(|it| it.numbering.is_other_sync(fmuc.sync)) => {}
             Control::Gone => self.room.joins().drive_peering(peer, Event::DownstreamEmpty),
-            Control::Truncated => self.room.repair().handle_truncated(peer, fmuc),
-            Control::Missed(missed) => self.room.repair().handle_missed(peer, missed, fmuc),
+            Control::Truncated => self.room.resumption().handle_truncated(peer, fmuc),
+            Control::Missed(missed) => self.room.resumption().handle_missed(peer, missed, fmuc),
             Control::Waiting(precedence) => self.room.sender().joins().handle_waiting(peer, *precedence),
             Control::Clock(signal) => self.room.sender().joins().handle_clock(peer, *signal),
             Control::Receipt(number) => self.room.federation.receipts.confirm(peer, *number),

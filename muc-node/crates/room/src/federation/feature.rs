@@ -12,8 +12,8 @@ use warren_model::{RecordRow, RoomInstance, Seq};
 
 use super::files::Transfers;
 use super::join::Announcements;
-use super::recovery::Recoveries;
 use super::removal::Erasures;
+use super::repair::Repairs;
 use super::sharing::Offers;
 use super::status::DeliveryStatus;
 
@@ -52,7 +52,7 @@ pub(crate) struct PeerFeatures {
     pub(super) status: DeliveryStatus,
     pub(super) transfers: Transfers,
     pub(super) erasures: Erasures,
-    pub(super) recoveries: Recoveries,
+    pub(super) repairs: Repairs,
     pub(super) announcements: Announcements,
     pub(crate) offers: Offers,
 }
@@ -63,7 +63,7 @@ impl PeerFeatures {
             status: DeliveryStatus::restore(records),
             transfers: Transfers::restore(records),
             erasures: Erasures::restore(records),
-            recoveries: Recoveries::restore(records),
+            repairs: Repairs::restore(records),
             announcements: Announcements::default(),
             offers: Offers::restore(records),
         }
@@ -74,7 +74,7 @@ impl PeerFeatures {
             self.status.deadline(),
             self.transfers.deadline(),
             self.erasures.deadline(),
-            self.recoveries.deadline(),
+            self.repairs.deadline(),
             self.announcements.deadline(),
             self.offers.deadline(),
         ]
@@ -88,11 +88,11 @@ impl PeerFeatures {
         self.status.is_reading()
             || self.transfers.is_reading()
             || self.erasures.is_scanning()
-            || self.recoveries.is_reading()
+            || self.repairs.is_reading()
     }
 
     /// Whether a feature has work that must continue after a restart, even in an empty room.
     pub(super) fn is_busy(&self) -> bool {
-        self.transfers.is_busy() || self.erasures.is_busy() || self.recoveries.is_busy()
+        self.transfers.is_busy() || self.erasures.is_busy() || self.repairs.is_busy()
     }
 }

@@ -6,15 +6,15 @@
 //! The room pulls each file from a peer, block by block. The stored prefix is the only durable state of a transfer.
 //! [`Suppliers::supplier_of`](warren_federation::files::Suppliers::supplier_of) chooses the peer to ask.
 //!
-//! - `access`: the peers that exchange files with this room, and the messages that they may see
+//! - `peers`: the peers that exchange files with this room
 //! - `pending`: the files that this room lacks
 //! - `search`: the rounds in which the room asks the suppliers
-//! - `revisit`: further attempts at large and at lost files
+//! - `revisit`: further attempts at large, lost and damaged files
 //! - `fetch`: sends requests, and handles their responses
 //! - `serve`: responds to the requests of peers
 
-mod access;
 mod fetch;
+mod peers;
 mod pending;
 mod revisit;
 mod search;
@@ -29,7 +29,7 @@ use warren_federation::{ReadId, Record, Site, wire};
 use warren_model::files::{FileId, FileQuery};
 use warren_model::{PeerConfig, Query, QueryResult, RecordRow};
 
-use access::Grant;
+use peers::Exchange;
 use pending::Pending;
 use revisit::Retries;
 use serve::Requester;
@@ -52,6 +52,10 @@ enum Purpose {
     Restored,
     /// The files in this state, up to a log position.
     Scan(warren_model::files::FileState, warren_model::Seq),
+    /// The files that lack stored data, up to a log position.
+    Damaged(warren_model::Seq),
+    /// One of those files.
+    Refetch,
     /// The log entry of a file's message.
     Origin(FileId),
     /// The first request in a peer's queue.
@@ -69,7 +73,7 @@ struct Read {
 #[derive(Debug, Default)]
 pub(crate) struct Transfers {
     /// By the domain of the peer's rooms.
-    grants: BTreeMap<BareJid, Grant>,
+    exchanges: BTreeMap<BareJid, Exchange>,
     pending: Pending,
     retries: Retries,
     windows: BTreeMap<(BareJid, Lane), Window>,
@@ -86,8 +90,8 @@ pub(crate) struct Transfers {
 
 impl Transfers {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
-        let mut transfers = Self { grants: Grant::restore(rows).collect(), ..Self::default() };
-        if !transfers.grants.is_empty() && rows.iter().any(|row| &*row.key == RecordRow::AWAKE) {
+        let mut transfers = Self { exchanges: Exchange::restore(rows).collect(), ..Self::default() };
+        if !transfers.exchanges.is_empty() && rows.iter().any(|row| &*row.key == RecordRow::AWAKE) {
             transfers.pending.expect_more();
             transfers.invalidate();
         }
@@ -143,8 +147,8 @@ impl Transfers {
 impl PeerFeature<'_, Transfers> {
     pub(super) fn on_peer_event(&mut self, event: PeerEvent<'_>) {
         match event {
-            PeerEvent::SyncStarted(peer, sync) => {
-                self.begin_transfers(peer, sync.position);
+            PeerEvent::SyncStarted(peer, _) => {
+                self.begin_transfers(peer);
                 self.rescan_for(peer.domain().as_str());
             }
             PeerEvent::Disconnected(_) => {}
@@ -177,7 +181,7 @@ impl PeerFeature<'_, Transfers> {
     pub(super) fn reconfigure_transfers(&mut self, old: &Site) {
         let site = self.room.info.site();
         let transfers = &mut *self.state;
-        if old.files.is_none() && site.files.is_some() && !transfers.grants.is_empty() {
+        if old.files.is_none() && site.files.is_some() && !transfers.exchanges.is_empty() {
             transfers.pending.expect_more();
         }
         if old.files != site.files || old.peers != site.peers {
@@ -228,13 +232,15 @@ impl PeerFeature<'_, Transfers> {
             _ => Default::default(),
         };
         files.retain(|file| file.room == Some(self.room.info.id()));
-        if matches!(purpose, Purpose::Revisit(_) | Purpose::Scan(..)) {
+        if matches!(purpose, Purpose::Revisit(_) | Purpose::Scan(..) | Purpose::Damaged(_) | Purpose::Refetch) {
             files.retain(|file| !changed.contains(&file.id));
         }
         match purpose {
             Purpose::Revisit(peer) => files.into_iter().for_each(|file| self.finish_late_ready(&peer, file)),
             Purpose::Restored => files.iter().for_each(|file| self.report_restored_upload(file)),
             Purpose::Scan(state, through) => self.continue_scan(files, state, through),
+            Purpose::Damaged(through) => self.continue_damage_scan(files, through),
+            Purpose::Refetch => files.into_iter().for_each(|file| self.revisit(file)),
             Purpose::List => self.add_listed_files(files, &changed),
             Purpose::Origin(file) => self.finish_origin_read(file, answer),
             Purpose::Check(file) => self.finish_file_check(file, id, files.first()),

@@ -6,7 +6,7 @@
 //! A sync begins when the state machine of a [`Peering`](warren_federation::peering::Peering) returns `Action::Join`.
 //! An upstream room cannot join, so it asks for a join with [`Joins::send_resync_request`].
 //! [`Joins::send_join_to_peer`] sends the join, and [`Joins::handle_peer_join`] answers it on the other site. Both
-//! rooms ask [`Positions`](super::repair::Positions) after which entry to resend.
+//! rooms ask [`Positions`](super::resumption::Positions) after which entry to resend.
 //!
 //! - `drive`: passes events to the peerings, and performs their actions
 //! - `downstream`, `upstream`: the two sides of a join

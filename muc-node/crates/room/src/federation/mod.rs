@@ -16,9 +16,9 @@
 //! What needs no room is in the crate [`warren_federation`].
 //!
 //! - `join`: With which rooms is this one joined, and when does it sync?
-//! - `sequence`: What does the room send next, and does it admit this message?
-//! - `repair`: After which log position does a sync start, and which messages will never arrive?
-//! - `recovery`: Which older messages does a peer's archive have that this one lacks?
+//! - `sequence`: What does the room send next, and which of a peer's stanzas comes next?
+//! - `resumption`: After which log position does a sync resume, and which messages will never arrive?
+//! - `repair`: Which older messages does a peer's archive have that this one has lost?
 //! - `sharing`: Which sites have a copy of this room, and on what terms?
 //! - `conversation`: How does a private conversation reach another site?
 //! - `presence`: Who is here from other sites, and with which privileges?
@@ -29,6 +29,10 @@
 //! The other modules serve all parts:
 //!
 //! - `dispatch`: [`Federation`], which passes each input to the parts
+//! - `access`: the permit that a log entry needs before it leaves the site
+//! - `admission`: whether a peer's message may enter the log
+//! - `lineage`: what the room stores about the past of its log
+//! - `attachments`: the list of a message's files
 //! - `borrows`: how much of the room a part may change
 //! - `state`, `feature`: where the room keeps the peerings and the state of the parts
 //! - `topology`: read-only questions about the current peerings. Each part adds the questions about its own state.
@@ -37,16 +41,20 @@
 #[macro_use]
 mod borrows;
 
+mod access;
+mod admission;
+mod attachments;
 pub(crate) mod conversation;
 mod dispatch;
 mod feature;
 mod files;
 pub(crate) mod join;
+mod lineage;
 pub(crate) mod presence;
-pub(crate) mod recovery;
 pub(crate) mod removal;
 mod render;
-mod repair;
+pub(crate) mod repair;
+mod resumption;
 pub(crate) mod sequence;
 pub(crate) mod sharing;
 mod state;

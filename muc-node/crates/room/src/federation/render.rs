@@ -2,34 +2,36 @@
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
+use warren_federation::access::Permit;
 use warren_federation::wire::{self, peer_occupant_jid};
 use warren_model::Role;
 use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, ns};
 
-use super::{Topology, sequence};
+use super::{Topology, attachments};
 use crate::mention;
 use crate::payload::{Leave, Message, RoleChange};
 use crate::render::{Item, delay, status_bytes};
 use crate::state::{DecodedRow, Occupants, RoomInfo, RoomView};
 
-/// Serialises a logged message or subject for a peer.
+/// Serialises a logged message or subject for the peer that may have it. `message` is the entry's payload.
 pub(super) fn message(
     topology: Topology<'_>,
-    peer: &BareJid,
-    logged: &DecodedRow,
+    permit: &Permit<'_, DecodedRow>,
     message: &Message,
     fmuc: El,
     delayed: bool,
 ) -> Bytes {
     let info = topology.info;
-    let (content, mut fmuc) = sequence::content_for_peer(topology, peer, &message.content, &message.files, fmuc);
+    let peer = permit.peer();
+    let (content, mut fmuc) = attachments::content_for_peer(topology, peer, &message.content, &message.files, fmuc);
     if message.mentions.is_some()
         && topology.state.peering(peer).is_some_and(|peering| peering.is_warren() && peering.extensions.mentions)
     {
         let linked = if topology.shares_files_with(peer) { &[] } else { message.files.as_slice() };
         fmuc = fmuc.children(mention::wire::for_peer(info, topology.occupants, message, linked));
     }
-    let (row, origin) = (&logged.row, message.origin.as_ref().unwrap_or(info.jid()));
+    let row = &permit.item().row;
+    let origin = message.origin.as_ref().unwrap_or(info.jid());
     let written = message.written_at.map(wire::written_element);
     let mut writer = StanzaWriter::new(MessageType::Groupchat)
         .from(if row.nick.is_empty() { info.jid().to_string() } else { info.occupant_jid(&row.nick) })

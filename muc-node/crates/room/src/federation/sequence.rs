@@ -1,25 +1,24 @@
-//! What does the room send next, and does it admit this message?
+//! What does the room send next, and which of a peer's stanzas comes next?
 //!
 //! [`Sequence`] appends peers' messages to the log and publishes them, so it may change the whole room.
 //! [`SequenceSender`] only sends. The part owns the recent message ids, the early copies, the held messages, a
 //! replica's queue and the receipts for private messages.
 //!
 //! [`Sequence::handle_peer_message`] checks a message's place in the sequence, and [`Sequence::ingest_peer_message`]
-//! admits or refuses it. Only a message that a recovery fetches takes another way, in [`recovery`](super::recovery).
+//! logs it if the room [admits](super::admission) it. A message that a comparison fetches takes another way, in
+//! [`repair`](super::repair).
 //!
-//! - `inbound`: the order of a peer's stanzas, and whether an author may send
-//! - `ingest`: admits a message once, and logs it
+//! - `inbound`: the order of a peer's stanzas
+//! - `ingest`: drops duplicates, and logs or refuses a message
 //! - `held_messages`, `unheard`: messages that this room refuses, and the notification of their authors
 //! - `seen`, `watermarks`: which messages a room has, whatever their route
 //! - `outbound`: sends new log entries
-//! - `resync`: resends the entries that a peer has missed, from the position that [`repair`](super::repair) has chosen
+//! - `resync`: resends the entries that a peer has missed, from the position that [`resumption`](super::resumption) has chosen
 //! - `early`: messages that overtake a backlog
 //! - `recall`: takes a retracted message out of a link's queue
-//! - `attachments`: the list of a message's files
 //! - `replica`: primary-replica mode
 //! - `unlogged`: private messages and kicks, which bypass the room log
 
-mod attachments;
 mod early;
 mod held_messages;
 mod inbound;
@@ -33,7 +32,6 @@ mod unheard;
 mod unlogged;
 mod watermarks;
 
-pub(super) use attachments::{FileSource, content_for_peer};
 pub(super) use early::{EarlyCopies, Overtaking, accepts_early_copies};
 pub(super) use held_messages::HeldMessages;
 pub(crate) use inbound::advanced_subject_time;

@@ -170,17 +170,26 @@ impl Sharing<'_> {
             // The service may have given up on this copy while the original room's site was offline.
             Some(Control::Synced { .. })
                 if self.room.info.shares().is_invited_copy()
-                    && self.room.peer_features.recoveries.is_recovering_from(self.room.info.site(), peer) =>
+                    && self.room.peer_features.repairs.is_recovering_from(self.room.info.site(), peer) =>
             {
-                self.room.recovery().pull_archive(peer);
+                self.room.repair().pull_archive(peer);
             }
             Some(Control::Gone) => self.room.offers().handle_missing_copy(peer),
-            None if fmuc.peering && (fmuc.h.is_some() || fmuc.stored_offer.is_some()) => {
-                self.room.offers().prepare_sync_with(peer);
-            }
+            None if fmuc.peering => return !self.admits_join_of(peer, fmuc),
             _ => {}
         }
         false
+    }
+
+    /// Returns false for the join of a copy that has missed its withdrawal. It gets that instead of a refusal.
+    fn admits_join_of(&mut self, peer: &BareJid, fmuc: &Fmuc) -> bool {
+        if self.room.offers().record_follower(peer, fmuc.stored_offer.is_some()) {
+            self.room.sender().update_access();
+        }
+        if fmuc.h.is_some() || fmuc.stored_offer.is_some() {
+            self.room.offers().prepare_sync_with(peer);
+        }
+        !self.room.peer_features.offers.is_withdrawn_from(peer.domain().as_str())
     }
 
     fn handle_signal(&mut self, peer: &BareJid, stanza: &Stanza, signal: &Signal) {
@@ -194,14 +203,18 @@ impl Sharing<'_> {
             Signal::Withdraw(header, kind) => self.handle_withdrawal(peer, id, header, *kind),
             Signal::Describe(header) => self.send_state(peer, id, header),
             Signal::State(part) => self.handle_state(peer, id.unwrap_or_default(), part),
-            Signal::Accepted { has_versions: true }
+            Signal::Accepted { has_versions: true, .. }
                 if id.is_some() && self.room.offers().defers_to_recovery(peer, version) => {}
             Signal::Accepted { .. } if !self.room.peer_features.offers.by_copy.contains_key(peer) => {
                 if id.is_some() {
                     self.room.offers().send_signal(peer, id, element("unknown"));
                 }
             }
-            Signal::Accepted { has_versions } => {
+            Signal::Accepted { has_versions, is_applied } => {
+                // A new copy sends its first join before it has stored the offer.
+                if *is_applied && self.room.offers().record_follower(peer, true) {
+                    self.room.sender().update_access();
+                }
                 if *has_versions {
                     self.room.offers().handle_versioned_copy(peer);
                 }
@@ -233,7 +246,9 @@ impl Sharing<'_> {
         self.maintain_move();
         self.maintain_remote_owners();
         self.update_routes();
-        self.room.offers().update_offers();
+        let standbys = self.room.offers().update_offers();
+        self.room.sender().update_access();
+        self.room.offers().update_offers_to(&standbys);
         if self.room.info.shares().active_source().is_some_and(|source| !source.undelivered.is_empty()) {
             self.room.federation.sharing.reports.start(self.now.mono);
         }

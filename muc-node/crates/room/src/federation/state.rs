@@ -16,10 +16,11 @@ use warren_xmpp::{El, ns};
 
 use super::conversation::ConversationState;
 use super::join::{StandbyState, SyncPrecedence};
+use super::lineage::Lineage;
 use super::presence::{Listings, Summary, TotalsTimer};
-use super::recovery::RecoveredIds;
 use super::removal::RemoteBans;
-use super::repair::{Continuity, Covered, Lineage};
+use super::repair::RecoveredIds;
+use super::resumption::{Continuity, Covered};
 use super::sequence::{
     EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue, Watermarks,
 };
@@ -44,6 +45,7 @@ pub(super) struct PeerParts {
 #[derive(Debug, Default)]
 pub(crate) struct FederationState {
     pub(super) peerings: BTreeMap<BareJid, Peering>,
+    pub(super) lineage: Lineage,
     // `join`
     pub(super) standby: StandbyState,
     /// The peerings, while the deletion of the room's FederatedRoom suspends them. Erasures still reach those peers.
@@ -56,10 +58,9 @@ pub(crate) struct FederationState {
     pub(super) held: HeldMessages,
     pub(super) receipts: Receipts,
     pub(super) unheard: RecentReports,
-    // `repair`
-    pub(super) lineage: Lineage,
+    // `resumption`
     pub(super) continuity: Continuity,
-    // `recovery`
+    // `repair`
     pub(super) recovered: RecoveredIds,
     // `sharing`
     pub(crate) sharing: SharingState,
@@ -178,11 +179,9 @@ impl FederationState {
         self.peerings().map(move |(peer, peering)| {
             let health = peering.health(room);
             let pending = self.continuity.awaits_messages_missed_by(peer).then_some(GapStatus::Pending);
-            PeeringHealth {
-                gap: pending.or(health.gap),
-                archive: features.recoveries.archive_status(self, peer),
-                ..health
-            }
+            let mut archive = features.repairs.archive_status(self, peer);
+            archive.is_running |= features.transfers.is_verifying();
+            PeeringHealth { gap: pending.or(health.gap), archive, ..health }
         })
     }
 
@@ -302,11 +301,6 @@ impl FederationState {
         let policy = info.policy();
         self.upstream_deadline =
             policy.on_demand_target().map(|upstream| now.mono + policy.peer_timers(upstream).ack_timeout * 2);
-    }
-
-    /// Whether the entry at `seq` dates from a time when the room was not shared with `peer`.
-    pub(super) fn is_unshared_with(&self, peer: &BareJid, seq: Seq) -> bool {
-        self.lineage.is_unshared(seq, self.has_uplink_to(peer))
     }
 
     /// Whether a log entry came from `peer`, so that it need not be sent there. A replica's messages are an exception:

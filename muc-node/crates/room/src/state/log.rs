@@ -208,7 +208,14 @@ impl RoomLog {
 
     /// When the oldest message that a joining client would receive was sent, or the current time if there is none.
     pub(crate) fn history_start(&self, info: &RoomInfo, now: Now) -> UnixMs {
-        self.shown_history(info.history_cutoff(now), info).first().map_or(now.wall, |oldest| oldest.archived_at())
+        let since = info.history_cutoff(now);
+        // Each message for each peer asks this, so the usual case does not allocate.
+        let oldest = if self.recovered.iter().len() == 0 {
+            self.history.since(since).next()
+        } else {
+            self.shown_history(since, info).first().copied()
+        };
+        oldest.map_or(now.wall, |oldest| oldest.archived_at())
     }
 
     /// The row of the current subject, if one was ever set.

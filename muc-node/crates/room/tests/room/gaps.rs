@@ -116,7 +116,10 @@ fn gap_names_the_limit_that_caused_it() {
 fn site_that_claims_to_be_behind_gets_only_what_it_could_have_received() {
     let history = |max_messages| History { max_messages, max_age: None };
     let permitted = || site("rooms.lit", [peer("talk.denmark.lit", &["denmark.lit"])]);
-    for (max_messages, archive_disabled, expected) in [(2, false, 5), (2, true, 2), (0, false, 0)] {
+    // Of the private messages, the site gets the join history at the start of its second period.
+    for (max_messages, archive_disabled, expected) in
+        [(2, false, [5, 2, 5]), (2, true, [0, 0, 2]), (0, false, [0, 0, 0])]
+    {
         let config = RoomConfig { history: history(max_messages), archive_disabled, ..RoomConfig::default() };
         let mut harness = RoomHarness::new(ROOM, config, permitted());
         harness.join("romeo@montague.lit/a", "Romeo");
@@ -128,8 +131,8 @@ fn site_that_claims_to_be_behind_gets_only_what_it_could_have_received() {
         }
         harness.restart();
         let effects = harness.stanza(&join(None).replace(" session=", " behind='1000000' session="));
-        assert_eq!((count_sent(&effects, "<body>"), count_sent(&effects, "<body>soft")), (expected, expected));
-        assert_eq!(count_sent(&effects, "complete='false'"), 1);
+        assert_eq!(["early", "private", "soft"].map(|text| count_sent(&effects, &format!("<body>{text}"))), expected);
+        assert_eq!(count_sent(&effects, "complete='false'"), usize::from(expected[0] == 0));
     }
 }
 

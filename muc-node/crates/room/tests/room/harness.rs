@@ -184,17 +184,13 @@ impl RoomHarness {
             *max += self.hidden_rows.len();
         }
         let mut answer = self.store.run_query(&query);
-        match &mut answer {
-            QueryResult::Log(rows) => {
-                rows.retain(|row| !self.hidden_rows.contains(&row.seq));
-                match page {
-                    Some((max, true)) => drop(rows.drain(..rows.len().saturating_sub(max))),
-                    Some((max, false)) => rows.truncate(max),
-                    None => {}
-                }
+        if let QueryResult::Log(rows) = &mut answer {
+            rows.retain(|row| !self.hidden_rows.contains(&row.seq));
+            match page {
+                Some((max, true)) => drop(rows.drain(..rows.len().saturating_sub(max))),
+                Some((max, false)) => rows.truncate(max),
+                None => {}
             }
-            QueryResult::RowSizes(rows) => rows.retain(|row| !self.hidden_rows.contains(&row.seq)),
-            _ => {}
         }
         Some(Input::Answer { read, answer })
     }
@@ -242,7 +238,11 @@ impl RoomHarness {
     /// Deletes the oldest rows of the room log up to `position`, as the retention policy does.
     pub fn trim_log(&mut self, position: Seq) {
         let (room, shard, epoch) = (self.room.id(), Shard::of(self.room.jid()), self.epoch);
-        self.store.commit(self.lane, &[Work::Trim { room, shard, epoch, log: position, keys: Seq(0) }]).unwrap();
+        let deleted = self.log().into_iter().filter(|row| row.seq <= position && row.kind == LogKind::Message);
+        let newest = deleted.map(|row| row.sent_at).max().unwrap_or_default();
+        self.store
+            .commit(self.lane, &[Work::Trim { room, shard, epoch, log: position, keys: Seq(0), newest }])
+            .unwrap();
     }
 
     /// Makes later store reads omit the existing room log rows whose positions match `is_deleted`. Unlike
@@ -293,6 +293,7 @@ impl RoomHarness {
 /// The parameters for a room that a FederatedRoom resource declares, with fixed values instead of random ones.
 pub fn declared(jid: &str, config: RoomConfig) -> NewRoom {
     NewRoom {
+        predecessor: None,
         jid: jid.parse().unwrap(),
         instance: RoomInstance(7 << 100),
         secret: SECRET,

@@ -335,8 +335,8 @@ pub(super) fn rooms_are_listed(store: &mut dyn Backend) {
     assert_eq!(occupied, ["a@other.example", "a@rooms.example", "b@rooms.example"].map(bare));
 }
 
-pub(super) fn tombstones_expire_and_are_bounded(store: &mut dyn Backend) {
-    use warren_model::rows::Tombstone;
+pub(super) fn tombstones_outlast_their_reservation_and_are_bounded(store: &mut dyn Backend) {
+    use warren_model::rows::{Tombstone, TombstoneClass};
     use warren_model::{Query, QueryResult, UnixMs};
 
     const START: UnixMs = UnixMs(1_700_000_000_000);
@@ -352,17 +352,17 @@ pub(super) fn tombstones_expire_and_are_bounded(store: &mut dyn Backend) {
         Ok(QueryResult::Room { tombstone, .. }) => tombstone.map(|found| *found),
         other => panic!("{other:?}"),
     };
-    let from_owners = (1..=Tombstone::MAX_FROM_OWNERS_PER_SHARD as u64 + 1).map(|n| tombstone(n, Some(u64::MAX)));
+    let from_owners = (1..=TombstoneClass::Owner.max_per_shard() as u64 + 1).map(|n| tombstone(n, Some(u64::MAX)));
     let rows = std::iter::once(tombstone(0, None)).chain(from_owners).map(Row::Tombstone);
     commit(store, lane, &[work(1, rows.chain([Row::RoomGone]).collect())]);
     assert_eq!(read(store, 0), Some(tombstone(0, None)), "users cannot evict an administrator's tombstone");
     assert_eq!((read(store, 1), read(store, 2)), (None, Some(tombstone(2, Some(u64::MAX)))));
     let next_day = Tombstone { destroyed_at: START.plus(Tombstone::LIFETIME), ..tombstone(2, None) };
     commit(store, lane, &[work(1, vec![Row::Tombstone(next_day.clone())])]);
-    assert_eq!((read(store, 0), read(store, 2)), (None, Some(next_day)));
+    assert_eq!((read(store, 0), read(store, 2)), (Some(tombstone(0, None)), Some(next_day)));
 
     let copy = |n: u64| Tombstone { jid: bare(&format!("r{n}%ship.example@rooms.example")), ..tombstone(n, Some(n)) };
-    let copies = (0..=Tombstone::MAX_COPIES_PER_SHARD as u64).map(copy);
+    let copies = (0..=TombstoneClass::Source.max_per_shard() as u64).map(copy);
     let next_week = START.plus(Tombstone::LIFETIME * 7);
     let others = (0..100).map(|n| Tombstone { destroyed_at: next_week, ..tombstone(n, Some(n)) });
     // Each row prunes its shard, so one transaction for all of them could exceed the store's timeout.

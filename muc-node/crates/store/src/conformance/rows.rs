@@ -122,7 +122,14 @@ pub fn work(room: u64, rows: Vec<Row>) -> Work {
 /// Returns a work item that deletes a room's log up to position `log`. It also deletes the recorded ids of messages
 /// from other sites up to position `keys`.
 pub fn trim(room: u64, log: u64, keys: u64) -> Work {
-    Work::Trim { room: RoomId(room), shard: Shard(1), epoch: EPOCH, log: Seq(log), keys: Seq(keys) }
+    Work::Trim {
+        room: RoomId(room),
+        shard: Shard(1),
+        epoch: EPOCH,
+        log: Seq(log),
+        keys: Seq(keys),
+        newest: UnixMs(log),
+    }
 }
 
 /// Like [`work`], with the given write id.

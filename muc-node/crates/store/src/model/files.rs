@@ -27,6 +27,7 @@ impl File {
             room: None,
             room_jid: None,
             seq: None,
+            sent_at: None,
             state,
             expires_at: None,
             manifest: None,
@@ -103,6 +104,7 @@ impl Model {
         let Some(file) = self.files.get_mut(&id).map(Arc::make_mut) else { return };
         match change {
             FileChange::Attach { seq, .. } | FileChange::Announce { seq, .. } => file.attach(room, *seq),
+            FileChange::Supplier(source) => file.row.source = Some(source.clone()),
             FileChange::Manifest(manifest) => {
                 file.row.manifest.get_or_insert_with(|| (**manifest).clone());
             }
@@ -122,6 +124,7 @@ impl Model {
                 is_logged(seq) && file.is_some_and(|file| file.owner == *uploader && file.seq.is_none())
             }
             FileChange::Announce { seq, .. } => is_logged(seq) && file.is_none(),
+            FileChange::Supplier(_) => file.is_some_and(|file| file.room == Some(room) && file.source.is_none()),
             FileChange::Reserve { size, quota, .. } => {
                 announced.is_some_and(|file| self.fits(&file.owner, *size, *quota))
             }
@@ -152,6 +155,8 @@ impl Model {
             FileQuery::Posted { room, after, through } => {
                 in_room(room).filter(|file| file.seq > Some(*after) && file.seq <= Some(*through)).collect()
             }
+            // A file's record and its data are one value here.
+            FileQuery::Damaged { .. } => Vec::new(),
             FileQuery::Uploads { uploader, after, max } => {
                 let uploads = all().filter(|file| file.owner == *uploader && file.source.is_none());
                 uploads.filter(|file| Some(file.id) > *after).take(*max).collect()
@@ -160,18 +165,19 @@ impl Model {
                 let file = self.files.get(id).filter(|file| room.is_none() || file.row.room == *room);
                 return QueryResult::FileData {
                     data: file.and_then(|file| file.read(*variant, *offset, *max)).unwrap_or_default(),
-                    file: file.map(|file| Box::new(self.with_room_jid(&file.row))),
+                    file: file.map(|file| Box::new(self.with_message(&file.row))),
                 };
             }
             FileQuery::Usage => return QueryResult::FileUsage(self.usage()),
             FileQuery::Key => return QueryResult::FileKey(Secret::default()),
         };
-        QueryResult::Files(found.into_iter().map(|file| self.with_room_jid(file)).collect())
+        QueryResult::Files(found.into_iter().map(|file| self.with_message(file)).collect())
     }
 
-    fn with_room_jid(&self, file: &FileRow) -> FileRow {
+    fn with_message(&self, file: &FileRow) -> FileRow {
         let room = file.room.and_then(|room| self.rooms.get(&room));
-        FileRow { room_jid: room.map(|room| room.row.jid.clone()), ..file.clone() }
+        let sent_at = room.zip(file.seq).and_then(|(room, seq)| Some(room.log.get(&seq)?.sent_at));
+        FileRow { room_jid: room.map(|room| room.row.jid.clone()), sent_at, ..file.clone() }
     }
 
     fn usage(&self) -> Usage {
@@ -183,7 +189,7 @@ impl Model {
             usage.bytes += file.charged_bytes();
             if row.source.is_some() {
                 let peer = peers.entry(row.owner.to_string()).or_default();
-                peer.bytes += file.charged_bytes();
+                peer.bytes += if row.owner.node().is_none() { file.charged_bytes() } else { 0 };
                 peer.over_quota_files += u64::from(row.state == FileState::OverQuota);
                 if row.state.is_pending() {
                     peer.waiting_files += 1;

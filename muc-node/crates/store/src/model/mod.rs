@@ -305,7 +305,7 @@ impl Model {
                     *highest = (*highest).max(n);
                 }
             }
-            Work::Trim { room: id, log, keys, .. } => {
+            Work::Trim { room: id, log, keys, newest, .. } => {
                 let Some(room) = self.rooms.get_mut(id).map(Arc::make_mut) else { return };
                 let subject = room.row.subject_seq;
                 room.record_deletion(*log);
@@ -314,6 +314,8 @@ impl Model {
                 if *log > Seq(0) {
                     room.row.low = room.row.low.max(log.next());
                     room.row.head = room.row.head.max(*log);
+                    let record = RecordRow { key: RecordRow::TRIMMED.into(), body: newest.0.to_be_bytes().into() };
+                    room.records.insert(record.key.clone(), record);
                 }
                 self.end_files(*id, |seq| seq <= *log && seq != subject);
             }

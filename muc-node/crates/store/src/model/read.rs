@@ -4,6 +4,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_model::query::Trimmed;
 use warren_model::search::{Candidates, Lookup};
 use warren_model::{
     Batch, Body, Lane, LogKind, LogRow, Object, RecordRow, RoomConfig, RoomId, RoomRow, RoomRows, Routed, Seq,
@@ -57,6 +58,7 @@ impl Model {
                 QueryResult::Log(self.messages(*room, (*after, *before), *back, *max))
             }
             Query::Search(lookup) => QueryResult::Candidates(self.candidates(lookup)),
+            Query::Trimmed { room } => QueryResult::Trimmed(self.trimmed(*room)),
             Query::RowSizes { room, after, max } => QueryResult::RowSizes(self.row_sizes(*room, *after, *max)),
             Query::OldKeys { room, keep, max } => QueryResult::Position(self.old_keys(*room, *keep, *max)),
             Query::Backlog => QueryResult::Backlog(Box::new(self.backlog())),
@@ -190,11 +192,18 @@ impl Model {
             .map(|(seq, row)| RowSize {
                 seq: *seq,
                 at: row.at,
+                sent_at: row.sent_at,
                 message: row.kind == LogKind::Message,
                 bytes: (row.payload.len() + ROW_OVERHEAD_BYTES) as u64,
                 undelivered: *seq >= undelivered || spans.iter().any(|span| (span.first..=span.last).contains(seq)),
             })
             .collect()
+    }
+
+    fn trimmed(&self, id: RoomId) -> Trimmed {
+        let Some(room) = self.rooms.get(&id) else { return Trimmed::default() };
+        let record = room.records.get(RecordRow::TRIMMED).map(|record| &record.body[..]);
+        Trimmed::from_stored(room.row.low, record, room.log.range(room.row.low..).next().map(|(_, row)| row.at))
     }
 
     /// Infallible version of [`Reader::old_keys`].

@@ -16,15 +16,12 @@ impl Tombstones {
 
     pub fn insert(&mut self, shard: Shard, new: &Tombstone) {
         self.0.insert(new.jid.clone(), (shard, new.clone()));
-        self.0.retain(|_, (of, old)| *of != shard || old.is_active(new.destroyed_at) || old.is_copy());
-        for (is_copy, max) in [(false, Tombstone::MAX_FROM_OWNERS_PER_SHARD), (true, Tombstone::MAX_COPIES_PER_SHARD)] {
-            let bounded = self.0.values().filter(|(of, old)| *of == shard && old.owner_hash.is_some());
-            let bounded = bounded.filter(|(_, old)| old.is_copy() == is_copy);
-            let mut by_age: Vec<_> = bounded.map(|(_, old)| (old.destroyed_at, old.jid.clone())).collect();
-            by_age.sort();
-            for (_, surplus) in by_age.iter().rev().skip(max) {
-                self.0.remove(surplus);
-            }
+        let class = new.class();
+        let same = self.0.values().filter(|(of, old)| *of == shard && old.class() == class);
+        let mut by_age: Vec<_> = same.map(|(_, old)| (old.destroyed_at, old.jid.clone())).collect();
+        by_age.sort();
+        for (_, surplus) in by_age.iter().rev().skip(class.max_per_shard()) {
+            self.0.remove(surplus);
         }
     }
 }

@@ -18,7 +18,7 @@ use warren_model::files::{FileChange, FileId};
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
-    RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard,
+    RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, UnixMs,
 };
 
 use crate::types::Spans;
@@ -29,9 +29,8 @@ use crate::{Incarnation, Work};
 pub struct Segment<'a> {
     /// Changes to the rooms themselves, in order.
     pub rooms: Vec<RoomChange<'a>>,
-    /// Retention trims, as `(room, log, keys)`. Each deletes the room's log entries up to position `log`, and its
-    /// deduplication records (the ids of messages from other sites) up to position `keys`.
-    pub trims: Vec<(RoomId, Seq, Seq)>,
+    /// Retention trims, as the fields `room`, `log`, `keys` and `newest` of [`Work::Trim`].
+    pub trims: Vec<(RoomId, Seq, Seq, UnixMs)>,
     /// Rooms that must exist after `rooms` is applied.
     pub required_rooms: BTreeSet<RoomId>,
     /// Keyed by room, JID and nickname.
@@ -169,11 +168,11 @@ impl<'a> Group<'a> {
                     self.segment().add_routed(*room, routed);
                 }
             }
-            Work::Trim { room, log, keys, .. } => {
+            Work::Trim { room, log, keys, newest, .. } => {
                 if self.segment().touched.contains(room) {
                     self.segments.push(Segment::default());
                 }
-                self.segment().trims.push((*room, *log, *keys));
+                self.segment().trims.push((*room, *log, *keys, *newest));
                 self.segment().touched.insert(*room);
             }
             Work::Purge { room } => self.segment().rooms.push(RoomChange::Purge(*room)),

@@ -119,8 +119,8 @@ pub fn push_calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'
             RoomChange::Vcard(id, vcard) => out.push(write::vcard(*id, vcard).into()),
         }
     }
-    for (room, log, keys) in &segment.trims {
-        out.extend(write::trim(*room, *log, *keys).into_iter().map(Call::from));
+    for (room, log, keys, newest) in &segment.trims {
+        out.extend(write::trim(*room, *log, *keys, *newest).into_iter().map(Call::from));
     }
     out.extend(bind_arrays(ASSERT_ROOMS_EXIST, segment.required_rooms.iter().map(|room| [room.value()])));
     push_occupants(segment, out);

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use jid::BareJid;
+use warren_model::query::Trimmed;
 use warren_model::{
     AffiliationRow, Defaults, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow,
     RecordRow, RoomId, RoomRow, RoomRows, Routed, Seq, UnixMs,
@@ -66,6 +67,9 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
         Query::Search(lookup) => QueryResult::Candidates(crate::search::lookup::run(db, lookup)?),
         Query::RowSizes { room, after, max } => {
             QueryResult::RowSizes(select_all(db, row_sizes(*room, *after, *max), row_size)?)
+        }
+        Query::Trimmed { room } => {
+            QueryResult::Trimmed(select_all(db, trimmed(*room), read_trimmed)?.pop().unwrap_or_default())
         }
         Query::OldKeys { room, keep, max } => {
             QueryResult::Position(select_all(db, old_keys(*room, *keep, *max), Columns::get)?.pop().unwrap_or_default())
@@ -272,7 +276,7 @@ fn messages(room: RoomId, (after, before): (Seq, Seq), back: bool, max: usize) -
 
 fn row_sizes(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
     Statement::new(
-        "SELECT seq, at, kind = 1, length(payload) + CAST(?4 AS int8), \
+        "SELECT seq, at, eff, kind = 1, length(payload) + CAST(?4 AS int8), \
          EXISTS (SELECT 1 FROM batch WHERE batch.lane = log.lane AND batch.batch = log.batch) \
          OR seq >= (SELECT coalesce(min(seq), 9223372036854775807) FROM undelivered WHERE room = ?1) \
          FROM log WHERE room = ?1 AND seq > ?2 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1) \
@@ -282,7 +286,26 @@ fn row_sizes(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
 }
 
 fn row_size(c: &mut Columns) -> Result<RowSize, Corrupt> {
-    Ok(RowSize { seq: c.get()?, at: c.get()?, message: c.get()?, bytes: c.get()?, undelivered: c.get()? })
+    Ok(RowSize {
+        seq: c.get()?,
+        at: c.get()?,
+        sent_at: c.get()?,
+        message: c.get()?,
+        bytes: c.get()?,
+        undelivered: c.get()?,
+    })
+}
+
+fn trimmed(room: RoomId) -> Statement<'static> {
+    Statement::new(
+        "SELECT low, (SELECT body FROM room_record WHERE room_record.room = ?1 AND key = ?2), \
+         (SELECT at FROM log WHERE log.room = ?1 AND seq >= low ORDER BY seq LIMIT 1) FROM room WHERE id = ?1",
+        [room.0.into(), RecordRow::TRIMMED.into()],
+    )
+}
+
+fn read_trimmed(c: &mut Columns) -> Result<Trimmed, Corrupt> {
+    Ok(Trimmed::from_stored(c.get()?, c.get::<Option<Vec<u8>>>()?.as_deref(), c.get()?))
 }
 
 fn old_keys(room: RoomId, keep: usize, max: usize) -> Statement<'static> {

@@ -1,8 +1,8 @@
-//! SQL for tombstones, the records that temporarily reserve the addresses of destroyed rooms.
+//! SQL for tombstones, the records of destroyed rooms.
 
 use jid::BareJid;
-use warren_model::rows::Tombstone;
-use warren_model::{Shard, UnixMs};
+use warren_model::Shard;
+use warren_model::rows::{Tombstone, TombstoneClass};
 
 use super::{Columns, Corrupt, Field, Shim, Statement, Value};
 
@@ -12,16 +12,16 @@ pub const SHIM: Shim = Shim::Table {
     query: "SELECT domain AS jid, id AS destroyed_at, domain AS alternate, id AS owner_hash FROM room WHERE false",
 };
 
-/// Stores a tombstone and prunes the other tombstones of its shard. Pruning deletes expired tombstones. It also limits
-/// the number of tombstones of rooms that their owners destroyed, keeping the newest. Those of copies have only such
-/// a limit. Only the node that owns a shard writes its tombstones, so nodes never wait for each other's row locks.
-///
-/// The new tombstone may come from a clock that has jumped, so the others must have expired at the site's trusted time too.
+/// Stores a tombstone, and deletes the oldest ones of its class and shard that exceed the limit. Only the node that owns a
+/// shard writes its tombstones, so nodes never wait for each other's row locks.
 pub fn write(shard: Shard, tombstone: &Tombstone) -> Vec<Statement<'_>> {
     let Tombstone { jid, destroyed_at, alternate, owner_hash } = tombstone;
     let shard = || Value::Int(shard.0.into());
-    let lifetime_ms = UnixMs(0).plus(Tombstone::LIFETIME).0;
-    let expired = destroyed_at.0.saturating_sub(lifetime_ms);
+    let class = match tombstone.class() {
+        TombstoneClass::Administrator => "owner_hash IS NULL",
+        TombstoneClass::Owner => "owner_hash IS NOT NULL AND replace(jid, '%', '') = jid",
+        TombstoneClass::Source => "owner_hash IS NOT NULL AND replace(jid, '%', '') <> jid",
+    };
     vec![
         Statement::new(
             "INSERT INTO tombstone (jid, shard, destroyed_at, alternate, owner_hash) VALUES (?1, ?2, ?3, ?4, ?5) \
@@ -30,19 +30,11 @@ pub fn write(shard: Shard, tombstone: &Tombstone) -> Vec<Statement<'_>> {
             [jid.value(), shard(), destroyed_at.value(), alternate.value(), owner_hash.value()],
         ),
         Statement::new(
-            "DELETE FROM tombstone WHERE shard = ?1 AND CASE WHEN owner_hash IS NOT NULL AND replace(jid, '%', '') <> jid \
-             THEN jid NOT IN (SELECT jid FROM tombstone WHERE shard = ?1 AND owner_hash IS NOT NULL \
-             AND replace(jid, '%', '') <> jid ORDER BY destroyed_at DESC, jid DESC LIMIT ?5) \
-             ELSE destroyed_at <= ?2 AND NOT EXISTS (SELECT 1 FROM site_time WHERE trusted < destroyed_at + ?4) \
-             OR owner_hash IS NOT NULL AND jid NOT IN (SELECT jid FROM tombstone WHERE shard = ?1 \
-             AND owner_hash IS NOT NULL AND replace(jid, '%', '') = jid ORDER BY destroyed_at DESC, jid DESC LIMIT ?3) END",
-            [
-                shard(),
-                expired.into(),
-                Tombstone::MAX_FROM_OWNERS_PER_SHARD.into(),
-                lifetime_ms.into(),
-                Tombstone::MAX_COPIES_PER_SHARD.into(),
-            ],
+            format!(
+                "DELETE FROM tombstone WHERE shard = ?1 AND {class} AND jid NOT IN (SELECT jid FROM tombstone \
+                 WHERE shard = ?1 AND {class} ORDER BY destroyed_at DESC, jid DESC LIMIT ?2)"
+            ),
+            [shard(), tombstone.class().max_per_shard().into()],
         ),
     ]
 }

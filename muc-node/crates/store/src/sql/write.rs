@@ -1,7 +1,8 @@
 //! Writes that are rare enough to use one statement each, instead of being merged into bulk statements.
 
+use crate::DESTROYED_DOMAIN;
 use jid::BareJid;
-use warren_model::{Object, ObjectName, RoomId, RoomRow, Seq, Shard};
+use warren_model::{Object, ObjectName, RecordRow, RoomId, RoomRow, Seq, Shard, UnixMs};
 
 use super::{Field, Statement, Value, backlog};
 
@@ -49,7 +50,7 @@ pub fn vcard(room: RoomId, vcard: &[u8]) -> Statement<'_> {
 
 /// Deletes a room's log entries up to position `log`, except for the current subject. Also deletes the room's
 /// deduplication records (the ids of messages from other sites) up to position `keys`.
-pub fn trim(room: RoomId, log: Seq, keys: Seq) -> Vec<Statement<'static>> {
+pub fn trim(room: RoomId, log: Seq, keys: Seq, newest: UnixMs) -> Vec<Statement<'static>> {
     let mut statements = Vec::new();
     if log > Seq(0) {
         statements.push(backlog::record_deletion(room, log, MAX_TRIMMED_ROWS));
@@ -63,6 +64,16 @@ pub fn trim(room: RoomId, log: Seq, keys: Seq) -> Vec<Statement<'static>> {
             "UPDATE room SET head = CASE WHEN head < ?2 THEN ?2 ELSE head END, \
              low = CASE WHEN low < ?3 THEN ?3 ELSE low END WHERE id = ?1",
             [room.0.into(), log.0.into(), log.next().0.into()],
+        ));
+        statements.push(Statement::new(
+            "INSERT INTO room_record (room, key, body) SELECT id, ?2, ?3 FROM room WHERE id = ?1 AND domain <> ?4 \
+             ON CONFLICT (room, key) DO UPDATE SET body = excluded.body",
+            [
+                room.0.into(),
+                RecordRow::TRIMMED.into(),
+                Value::Bytes(newest.0.to_be_bytes().to_vec().into()),
+                DESTROYED_DOMAIN.into(),
+            ],
         ));
     }
     if keys > Seq(0) {

@@ -179,7 +179,7 @@ impl GroupWriter<'_> {
                 .try_for_each(|row| self.write_row(*room, *shard, row))
                 .and_then(|()| work.routed_to_store().map_or(Ok(()), |routed| self.write_routed(*room, routed)))
                 .map_err(|e| SqlError::ItemSql(index, format!("room {room}"), e)),
-            Work::Trim { room, log, keys, .. } => write::trim(*room, *log, *keys)
+            Work::Trim { room, log, keys, newest, .. } => write::trim(*room, *log, *keys, *newest)
                 .into_iter()
                 .try_for_each(|statement| self.execute(statement))
                 .map_err(|e| SqlError::ItemSql(index, format!("room {room}"), e)),

@@ -87,7 +87,7 @@ fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
     undeclared_affiliations_are_found(&mut commit, connect);
     references_follow_their_room(&mut commit, connect);
     bulk_queries_return_each_row_once(connect);
-    tombstone_from_a_wrong_clock_prunes_only_by_the_trusted_time(backend, lane, connect);
+    tombstone_is_kept_whatever_the_clocks_show(backend, lane, connect);
 }
 
 fn link_usage_adds_up_per_peer_and_day(connect: Connect<'_>) {
@@ -341,17 +341,13 @@ fn undeclared_affiliations_are_found(commit: &mut dyn FnMut(Work), connect: Conn
     assert_eq!(found, [(bare("tea@rooms.example"), Affiliation::Admin)]);
 }
 
-fn tombstone_from_a_wrong_clock_prunes_only_by_the_trusted_time(
-    backend: &mut dyn Backend,
-    lane: Lane,
-    connect: Connect<'_>,
-) {
+fn tombstone_is_kept_whatever_the_clocks_show(backend: &mut dyn Backend, lane: Lane, connect: Connect<'_>) {
     let store = &mut connect();
     assert_eq!(read(store, |db| db.site_time()), None);
     let tombstone = |name, destroyed_at| Tombstone { jid: bare(name), destroyed_at, alternate: None, owner_hash: None };
     let old = tombstone("old@rooms.example", NOW);
     let new = tombstone("new@rooms.example", NOW.plus(Tombstone::LIFETIME * 730));
-    for (id, trusted, is_kept) in [(20, NOW, true), (21, NOW.plus(Tombstone::LIFETIME), false)] {
+    for (id, trusted) in [(20, NOW), (21, NOW.plus(Tombstone::LIFETIME))] {
         let time = SiteTime { trusted, paused_for: Tombstone::LIFETIME };
         write(store, |tx| tx.set_site_time(time));
         assert_eq!(read(store, |db| db.site_time()), Some(time));
@@ -359,7 +355,7 @@ fn tombstone_from_a_wrong_clock_prunes_only_by_the_trusted_time(
         backend.commit(lane, &[work(id, rows.into_iter().chain([Row::RoomGone]).collect())]).unwrap();
         let limits = LoadLimits { messages: 0, bytes: 0, keys: 0 };
         let found = backend.read(&Query::Room { jid: old.jid.clone(), limits }).unwrap();
-        assert_eq!(matches!(found, QueryResult::Room { tombstone: Some(_), .. }), is_kept);
+        assert!(matches!(found, QueryResult::Room { tombstone: Some(_), .. }));
     }
 }
 

@@ -14,15 +14,22 @@ use crate::admin::api::Context;
 
 const CONCURRENT_COMMANDS: usize = 16;
 
-pub(super) async fn check(context: &Arc<Context>, peer: &PeerConfig, peerings: &[Peering]) -> Result<Verdict, Error> {
+/// Returns the verdict, and what it covers.
+pub(super) async fn check(
+    context: &Arc<Context>,
+    peer: &PeerConfig,
+    peerings: &[Peering],
+) -> Result<(Verdict, Option<String>), Error> {
     let audited = peerings.iter().filter(|it| it.state == PeeringState::Joined && it.archives.audited > 0);
     let commands: Vec<_> = audited.map(|peering| actions::audit(context, &peering.room, &peer.domain)).collect();
     stream::iter(commands).buffer_unordered(CONCURRENT_COMMANDS).try_collect::<Vec<_>>().await?;
     let start = Instant::now();
     loop {
-        let after = total(&peerings_with(context, peer).await);
+        let current = peerings_with(context, peer).await;
+        let after = total(&current);
         if after.running == 0 || start.elapsed() >= response_timeout(peer) {
-            return Ok(verdict(peer, after, after.repaired.saturating_sub(total(peerings).repaired)));
+            let verdict = verdict(peer, after, after.repaired.saturating_sub(total(peerings).repaired));
+            return Ok((verdict, (after.audited > 0).then(|| scope(after, current.len()))));
         }
         sleep(POLL_INTERVAL * 3).await;
     }
@@ -38,6 +45,20 @@ fn total(peerings: &[Peering]) -> Archives {
 
 fn counted(count: u64, noun: &str) -> String {
     format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
+fn scope(archives: Archives, shared_rooms: usize) -> String {
+    let period =
+        archives.since.map_or_else(|| "all messages".to_owned(), |since| format!("the messages since {since:.0}"));
+    let mut omitted = vec!["their text".to_owned(), "subjects".to_owned(), "files in transit".to_owned()];
+    let unaudited = (shared_rooms as u64).saturating_sub(archives.audited);
+    if unaudited > 0 {
+        omitted.push(format!("{} without an audit", counted(unaudited, "room")));
+    }
+    if archives.skipped > 0 {
+        omitted.push(format!("the peer's store in {} on this slow link", counted(archives.skipped, "quiet room")));
+    }
+    format!("Compared: the ids of {period} that both sites may have. Not compared: {}.", omitted.join(", "))
 }
 
 fn verdict(peer: &PeerConfig, archives: Archives, repaired: u64) -> Verdict {

@@ -5,6 +5,9 @@ use warren_testkit::node::binary;
 
 use super::super::people::PeopleFixture;
 use super::previous_binary;
+use crate::pairing::access::marked;
+use crate::pairing::all_sites::add_to_all_lists;
+use crate::site::{Fleet, HUB};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the binary of 0ec4aad4 in WARREN_PREVIOUS_BINARY; run `make test-upgrade RELEASE=0ec4aad4`"]
@@ -12,4 +15,35 @@ async fn people_mentions_acknowledgements_and_remote_owners_cross_between_the_re
     let name = "0ec4aad4/people-sqlite";
     PeopleFixture::restore(name, [previous_binary(), binary()?]).await?.with_reminder().check().await?;
     PeopleFixture::restore(name, [binary()?, previous_binary()]).await?.check().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "needs the binary of 0ec4aad4 in WARREN_PREVIOUS_BINARY; run `make test-upgrade RELEASE=0ec4aad4`"]
+async fn hub_recovers_what_may_predate_a_room_s_sharing_only_on_request() -> Result<()> {
+    let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
+    fleet.sites[1].use_release(previous_binary()).await;
+    fleet.start().await;
+    fleet.pair(HUB, 1, "--rooms ops").await;
+    let [hub, ship] = &fleet.sites;
+    ship.wait_until_shared().await;
+    let room = ship.room("mess");
+    let mut owner = ship.enter(&room).await?;
+    owner.send_groupchat(&room, "#private").await?;
+    add_to_all_lists(&mut owner, &room).await?;
+    owner.send_groupchat(&room, "#shared").await?;
+    hub.wait_for("rooms", "mess@").await;
+    hub.expect_once("mess", &["#shared"]).await;
+
+    for flags in ["", "--trust ship.lit"] {
+        let output = hub.run(&format!("recover --wait {flags}")).await;
+        assert_eq!(marked(hub, "mess").await, ["shared"]);
+        let report = output.out + &output.err;
+        assert!(report.contains("before the room was shared"), "{report}");
+    }
+    hub.ok("recover --wait --release ship.lit").await;
+    assert_eq!(marked(hub, "mess").await, ["private", "shared"]);
+
+    fleet.sites[1].binary = binary()?;
+    fleet.sites[1].assert_fails("recover --release hub", "ignores --release").await;
+    Ok(())
 }

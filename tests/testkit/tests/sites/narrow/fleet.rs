@@ -16,6 +16,7 @@ use warren_store::Model;
 use warren_testkit::memory::{Links, Network};
 use warren_xmpp::{Content, Stanza, ns};
 
+use super::deliberate::Deliberate;
 use super::plan::{Shape, Step};
 use crate::trees::files::fleet::{BASE_URL, File};
 use crate::trees::world::{domain, room, user};
@@ -52,7 +53,8 @@ pub struct Fleet {
     pub wrong_clocks: BTreeSet<usize>,
     /// The sites that an administrator has released.
     pub released: BTreeSet<Box<str>>,
-    recoveries: usize,
+    pub deliberate: Deliberate,
+    pub recoveries: usize,
 }
 
 pub fn number_of(id: Option<&str>) -> Option<usize> {
@@ -77,6 +79,7 @@ impl Fleet {
             restores: BTreeSet::new(),
             wrong_clocks: BTreeSet::new(),
             released: BTreeSet::new(),
+            deliberate: Deliberate::default(),
             recoveries: 0,
         };
         let sites = 0..shape.sites();
@@ -96,10 +99,10 @@ impl Fleet {
         fleet
     }
 
-    fn configure(&mut self, site: usize) {
+    pub fn configure(&mut self, site: usize) {
         let mut service = ServiceConfig { files: Some(FilesConfig::new(BASE_URL)), ..self.network.service(site) };
         service.staff.admins.insert(format!("u0@s{site}.lit").parse().unwrap());
-        let peers = self.peers_of(site).map(|other| self.peer_on(site, other)).collect();
+        let mut peers: Vec<_> = self.peers_of(site).map(|other| self.peer_on(site, other)).collect();
         let uplink = (site > 0).then(|| Uplink {
             standby: Vec::from_iter((site > 1).then(|| room(1))),
             always: true,
@@ -108,9 +111,11 @@ impl Fleet {
         // A longer join history would deliver what a sync has missed.
         let history = History { max_messages: 2, max_age: None };
         let federation = Some(FederationConfig { uplink, ..FederationConfig::default() });
-        let config = RoomConfig { history, federation, ..RoomConfig::default() };
+        let mut config = RoomConfig { history, federation, ..RoomConfig::default() };
+        self.deliberate.adapt(self.shape, site, &mut service, &mut peers, &mut config);
         let rooms = Vec::from_iter((site == 0 || self.shape == Shape::Candidates).then(|| (room(site), config)));
         self.network.apply(site, service, peers, rooms);
+        self.read_accounts(site);
     }
 
     pub fn peers_of(&self, site: usize) -> impl Iterator<Item = usize> + use<> {
@@ -171,7 +176,7 @@ impl Fleet {
             Step::Mute(a, b) => self.network.cut(a, b, Duration::MAX),
             Step::Isolate(site) => self.peers_of(site).for_each(|other| self.cut(site, other)),
             Step::Heal(site) => self.peers_of(site).for_each(|other| self.network.heal(site, other)),
-            Step::Restart(site) => self.restart(site, CLOCK_ERROR * 2),
+            Step::Restart(site) => self.restart(site, self.network.clock_offsets[site].max(CLOCK_ERROR * 2)),
             Step::RestartBehind(site) => {
                 self.wrong_clocks.insert(site);
                 self.restart(site, CLOCK_ERROR);
@@ -188,6 +193,12 @@ impl Fleet {
             Step::Withdraw => self.withdraw(),
             Step::Recover(site) => self.recover(site, false),
             Step::EndRecovery(site) => self.end_recovery(site),
+            Step::EnablePages => self.enable_pages(),
+            Step::Skew(site, seconds) => self.network.clock_offsets[site] += Duration::from_secs(seconds),
+            Step::Retain(site, max) => self.set_retention(site, max),
+            Step::Trim => self.trim(),
+            Step::Interrupt(cause, first) => self.interrupt(cause, first),
+            Step::Destroy => self.destroy(),
         }
         self.network.route_output();
     }
@@ -222,6 +233,7 @@ impl Fleet {
         self.restarts.insert(site);
         self.network.clock_offsets[site] = clock_offset;
         self.network.restart(site);
+        self.read_accounts(site);
         self.peers_of(site).for_each(|other| self.network.close_connection(site, other));
     }
 
@@ -269,8 +281,8 @@ impl Fleet {
         }
     }
 
-    /// Sends a stanza as the site's user, who first joins if necessary. Returns what the user gets at once.
-    fn send(&mut self, site: usize, name: &str, attributes: &str, children: &str) -> &[Stanza] {
+    /// Joins as the site's user, unless that user is an occupant.
+    pub fn join(&mut self, site: usize) {
         let from = user(site, 0);
         let to = room(site);
         let roster = self.network.sites[site].nodes().find_map(|node| Some(node.room(&to)?.roster()));
@@ -279,19 +291,27 @@ impl Fleet {
             self.network.inject(site, &format!("<presence from='{from}' to='{to}/s{site}'>{join}</presence>"));
             self.network.route_output();
         }
+    }
+
+    /// Sends a stanza as the site's user, who first joins if necessary. Returns what the user gets at once.
+    fn send(&mut self, site: usize, name: &str, attributes: &str, children: &str) -> &[Stanza] {
+        self.join(site);
+        let (from, to) = (user(site, 0), room(site));
         let before = self.network.to_users.len();
         self.network.inject(site, &format!("<{name} from='{from}' to='{to}' {attributes}>{children}</{name}>"));
         self.network.route_output();
         &self.network.to_users[before..]
     }
 
-    fn write(&mut self, site: usize, number: usize, file: Option<File>) {
-        let body = format!("<body>m{number} {}</body>", file.as_ref().map(File::url).unwrap_or_default());
+    pub fn write(&mut self, site: usize, number: usize, file: Option<File>) {
+        let url = file.as_ref().map(File::url).unwrap_or_default();
+        let body = format!("<body>m{number} {url}</body>{}", self.deliberate.headers_of(number));
         let echoes = self.send(site, "message", &format!("type='groupchat' id='m{number}'"), &body);
         let mut echo = echoes.iter().filter(|echo| number_of(echo.head.id.as_deref()) == Some(number));
         let stanza_id = echo.find_map(|echo| Some(echo.content.find("stanza-id", ns::SID)?.attr("id")?.into()));
         if let Some(stanza_id) = stanza_id {
             self.written.insert(number, Written { site, stanza_id, file, is_removed: false, losses: BTreeSet::new() });
+            self.deliberate.on_written(number);
         }
     }
 

@@ -1,5 +1,6 @@
 //! Ends all faults, and lets each administrator do what `status` advises. Every site must then have each message,
-//! removal and file that any site has kept, and the links must be silent.
+//! removal and file that any site has kept, and the links must be silent. No site may leak a message, show or page one
+//! twice, or raise an alarm without a loss.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -38,13 +39,15 @@ pub enum Excuse {
     WrongClock,
     /// A rebuilt site lacks messages from before a withdrawal, because its rebuilt source knows only the latest admission.
     EarlierAdmission,
+    /// A site lacks a message from around a withdrawal or a destruction, which the oracle cannot place exactly.
+    Unshared,
 }
 
 impl Excuse {
     /// The share of the seeds that may use the excuse.
     pub fn ceiling_percent(self) -> u64 {
         match self {
-            Self::LostEverywhere => 20,
+            Self::LostEverywhere | Self::Unshared => 20,
             Self::Released | Self::WithdrawalForgotten | Self::WrongClock | Self::EarlierAdmission => 1,
         }
     }
@@ -58,7 +61,7 @@ struct Kept {
     files: BTreeSet<usize>,
 }
 
-fn fail<T>(kind: &'static str, details: String) -> Result<T, Failure> {
+pub fn fail<T>(kind: &'static str, details: String) -> Result<T, Failure> {
     Err(Failure { kind, details })
 }
 
@@ -68,7 +71,8 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
     fleet.network.advance(Duration::from_millis(400));
     let kept = kept(fleet);
     let mut excuses = BTreeSet::new();
-    for (number, message) in fleet.written.iter().filter(|(number, _)| !kept.messages.contains(number)) {
+    let is_lost = |number: &usize| !kept.messages.contains(number) && !fleet.deliberate.may_be_gone(*number);
+    for (number, message) in fleet.written.iter().filter(|(number, _)| is_lost(number)) {
         if !message.losses.contains(&message.site) {
             return fail("message not stored", format!("m{number}"));
         }
@@ -78,10 +82,16 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
     let mut result = Ok(());
     for _ in 0..MAX_ROUNDS {
         fleet.wait(ROUND_SECONDS - 60);
+        fleet.check_deliberate()?;
+        fleet.trim();
         fleet.network.clear_traffic();
         fleet.wait(60);
         let advised: Vec<_> = sites.clone().filter(|site| is_recovery_advised(fleet, *site)).collect();
         check_secrets(fleet, &mut excuses)?;
+        fleet.check_deliberate()?;
+        if fleet.losses.is_empty() && fleet.recoveries == 0 && !advised.is_empty() {
+            return fail("false alarm", format!("a recovery is advised on {advised:?}"));
+        }
         result = sites.clone().try_for_each(|site| check_site(fleet, site, &kept, &mut excuses));
         if result.is_ok() && !advised.is_empty() {
             result = fail("recovery still advised", format!("{advised:?}"));
@@ -95,6 +105,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         }
     }
     result?;
+    fleet.check_after_audit()?;
     sites.clone().try_for_each(|site| check_shown(fleet, site, &kept))?;
     check_repairs(fleet)?;
     Ok(excuses.into_iter().collect())
@@ -177,6 +188,11 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
         match copies[..] {
             // A removal can overtake its message.
             [] if must_be_removed => {}
+            [] if fleet.deliberate.has_deleted(site, *number) => {}
+            _ if fleet.deliberate.is_withheld(site, *number) => {}
+            [] if fleet.deliberate.is_doubtful(*number) => {
+                excuses.insert(Excuse::Unshared);
+            }
             [] if has_forgotten_withdrawal && (FIRST_GREETING..SECRETS[0]).contains(number) => {
                 excuses.insert(Excuse::EarlierAdmission);
             }
@@ -189,6 +205,8 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
                     return fail("message removed", details);
                 }
             }
+            // The removal, or the only copy of the file, may have been withheld or deleted on purpose.
+            [_] if fleet.deliberate.is_doubtful(*number) && (must_be_removed || kept.files.contains(number)) => {}
             [_] if must_be_removed => return fail("removal missing", details),
             [_] if kept.files.contains(number) && !has_file(fleet, site, *number) => {
                 return fail("file missing", details);
@@ -217,9 +235,11 @@ fn check_shown(fleet: &mut Fleet, site: usize, kept: &Kept) -> Result<(), Failur
     let user = user(site, 0);
     let received = fleet.network.to_users.iter().filter(|it| it.head.to.as_ref().is_some_and(|to| to.as_str() == user));
     let shown: Vec<_> = received.filter_map(|stanza| number_of(stanza.head.id.as_deref())).collect();
-    let stored: BTreeSet<_> = fleet.stored(site).into_iter().map(|(number, _)| number).collect();
+    let stored = fleet.stored(site).into_iter().map(|(number, _)| number);
+    let stored: BTreeSet<_> = stored.chain(fleet.deliberate.deleted_on(site)).collect();
     for number in stored.iter().filter(|it| **it < FIRST_GREETING && !kept.removals.contains(it)) {
         match shown.iter().filter(|other| *other == number).count() {
+            0 if fleet.deliberate.is_doubtful(*number) || fleet.written[number].is_removed => {}
             0 => return fail("message not shown", format!("m{number} on site {site}")),
             2.. if !fleet.restarts.contains(&site) => {
                 return fail("message shown twice", format!("m{number} on site {site}"));
@@ -234,7 +254,7 @@ fn check_shown(fleet: &mut Fleet, site: usize, kept: &Kept) -> Result<(), Failur
 fn check_repairs(fleet: &Fleet) -> Result<(), Failure> {
     let repaired = |site| node(fleet, site).peerings().map(|peering| peering.archive.repaired).sum::<u64>();
     match (0..fleet.shape.sites()).find(|site| repaired(*site) > 0) {
-        Some(site) if fleet.losses.is_empty() && fleet.shape == Shape::Star => {
+        Some(site) if fleet.losses.is_empty() && fleet.shape == Shape::Star && !fleet.deliberate.has_doubts() => {
             fail("needless repair", format!("site {site}"))
         }
         _ => Ok(()),

@@ -2,6 +2,9 @@
 
 use warren_testkit::rng::Rng;
 
+/// The number of the first message that a [`Step::Interrupt`] writes.
+pub const FIRST_SECRET: usize = 3000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
     /// The hub 0 offers its room to the ships 1 and 2.
@@ -20,6 +23,21 @@ impl Shape {
     pub fn are_peers(self, a: usize, b: usize) -> bool {
         a != b && a.min(b) < if self == Self::Star { 1 } else { 2 }
     }
+}
+
+/// Why site 0 stops sharing the room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// The last site's FederationPeer no longer lists the room.
+    PeerList,
+    /// The last site's members are removed.
+    LastMember,
+    /// The last site's FederationPeer is suspended.
+    Suspension,
+    /// The room gets a password, which ends all its offers.
+    Password,
+    /// The room's FederatedRoom is deleted, and the room is retained.
+    DeletedResource,
 }
 
 /// The first number is a site, unless stated otherwise.
@@ -51,6 +69,18 @@ pub enum Step {
     /// The administrator runs `recover` without further trust.
     Recover(usize),
     EndRecovery(usize),
+    /// From now on, every third message is urgent, and each site has an absent member whom it pages.
+    EnablePages,
+    /// The site's clock is set this many seconds ahead.
+    Skew(usize, u64),
+    /// The site's retention keeps this many messages from now on.
+    Retain(usize, u32),
+    /// The trimmer makes a pass on every site.
+    Trim,
+    /// Like `Withdraw`, at any time and for any cause. Its four messages start with this number.
+    Interrupt(Cause, usize),
+    /// Site 0 destroys its room, and declares it again.
+    Destroy,
 }
 
 #[derive(Clone, Debug)]
@@ -63,6 +93,9 @@ impl Plan {
     pub fn draw(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let shape = [Shape::Star, Shape::Standby, Shape::Candidates][rng.index(3)];
+        if rng.below(3) == 0 {
+            return Self::draw_deliberate(shape, &mut rng);
+        }
         let mut losses = rng.below(3);
         let has_wrong_clocks = rng.below(4) == 0;
         let mut steps = Vec::new();
@@ -97,6 +130,45 @@ impl Plan {
         }
         if shape != Shape::Candidates && rng.below(4) == 0 {
             steps.insert(0, Step::Withdraw);
+        }
+        Self { shape, steps }
+    }
+
+    /// A plan in which sites delete and withhold messages on purpose, but lose none. Every alarm is then a false one.
+    fn draw_deliberate(shape: Shape, rng: &mut Rng) -> Self {
+        let limit = |rng: &mut Rng| [3, 5, 10, 1000][rng.index(4)];
+        let mut steps = vec![Step::EnablePages];
+        for site in 0..shape.sites() {
+            steps.extend((rng.below(2) == 0).then(|| Step::Retain(site, limit(rng))));
+            steps.extend((rng.below(6) == 0).then(|| Step::Skew(site, [1, 3, 90][rng.index(3)])));
+        }
+        let causes = [Cause::DeletedResource, Cause::PeerList, Cause::LastMember, Cause::Suspension, Cause::Password];
+        // A site with two candidates would rightly get the messages through the other one.
+        let causes = if shape == Shape::Candidates { &causes[..1] } else { &causes };
+        let mut messages = 0;
+        let mut secrets = FIRST_SECRET;
+        for _ in 0..30 + rng.below(50) {
+            let site = rng.index(shape.sites());
+            let other = rng.index(shape.sites());
+            let step = match rng.below(60) {
+                0..=23 => Step::Say(site, messages),
+                24 => Step::Post(site, messages),
+                25 if messages > 0 => Step::Remove(site, messages - 1 - rng.index(messages.min(4))),
+                26 | 27 if shape.are_peers(site, other) => Step::Cut(site, other),
+                28 | 29 => Step::Isolate(site),
+                30..=34 => Step::Heal(site),
+                35 => Step::Restart(site),
+                36..=40 => Step::Trim,
+                41 => Step::Retain(site, limit(rng)),
+                42 => Step::Interrupt(causes[rng.index(causes.len())], secrets),
+                43 if rng.below(2) == 0 => Step::Destroy,
+                44 | 45 => Step::Wait(400_000),
+                46..=50 => Step::Wait(rng.below(90_000)),
+                _ => Step::Wait(rng.below(1000)),
+            };
+            steps.push(step);
+            messages += usize::from(matches!(step, Step::Say(..) | Step::Post(..)));
+            secrets += if matches!(step, Step::Interrupt(..)) { 4 } else { 0 };
         }
         Self { shape, steps }
     }

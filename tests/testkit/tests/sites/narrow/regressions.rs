@@ -1,9 +1,10 @@
 //! Plans that have failed.
 
+use super::plan::Cause::{DeletedResource, LastMember, Password, PeerList, Suspension};
 use super::plan::Shape::{Candidates, Standby, Star};
 use super::plan::Step::{
-    BackUp, Cut, EndRecovery, Heal, Isolate, Post, Rebuild, Recover, Remove, Restart, RestartBehind, Restore, Say,
-    Wait, Withdraw,
+    BackUp, Cut, Destroy, EndRecovery, Heal, Interrupt, Isolate, Post, Rebuild, Recover, Remove, Restart,
+    RestartBehind, Restore, Retain, Say, Skew, Trim, Wait, Withdraw,
 };
 use super::plan::{Plan, Shape, Step};
 
@@ -148,4 +149,22 @@ fn restored_site_notices_its_loss_although_a_notice_has_taken_the_lost_position(
 fn recovering_standby_keeps_the_admissions_that_its_rebuilt_hub_has_forgotten() {
     let outage = [Isolate(1), Restart(2), Say(0, 1), Restart(3), Wait(774), Cut(3, 0), Say(2, 2), Recover(1)];
     check(Standby, &[&outage[..], &[Wait(93_292), Rebuild(0), Wait(1284), Cut(0, 2)]].concat());
+}
+
+#[test]
+fn standby_with_a_fast_clock_omits_a_withdrawal() {
+    check(Standby, &[Skew(1, 90), Cut(0, 3), Interrupt(Suspension, 3000)]);
+}
+
+#[test]
+fn withdrawal_applies_to_a_site_that_has_never_joined() {
+    check(Standby, &[Isolate(3), Destroy, Interrupt(DeletedResource, 3000), Interrupt(Password, 3004)]);
+}
+
+#[test]
+fn deleted_entries_of_a_withdrawal_are_no_gap() {
+    for cause in [PeerList, LastMember] {
+        let withdrawal = [Retain(2, 3), Say(2, 0), Interrupt(cause, 3000)];
+        check(Star, &[&withdrawal[..], &[Say(0, 1), Say(1, 2), Wait(576), Say(0, 4), Isolate(0), Trim]].concat());
+    }
 }

@@ -68,7 +68,14 @@ impl World {
         let mut store = self.back_up(site);
         let id = self.room_rows(site, &room(site)).unwrap().room.id;
         let owner = store.take_over(Incarnation(u128::MAX), self.now(site).wall);
-        let trim = Work::Trim { room: id, shard: Shard::of(&room(site)), epoch: owner.epoch, log, keys: Seq(0) };
+        let trim = Work::Trim {
+            room: id,
+            shard: Shard::of(&room(site)),
+            epoch: owner.epoch,
+            log,
+            keys: Seq(0),
+            newest: self.now(site).wall,
+        };
         store.commit(owner.lane, &[trim]).unwrap();
         self.restart_with(site, store);
     }

@@ -12,3 +12,4 @@ mod retained;
 mod state_recovery;
 mod status;
 mod versions;
+mod withdrawals;

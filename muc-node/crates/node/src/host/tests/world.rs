@@ -106,6 +106,7 @@ pub fn declared(name: &str, instance: u128, generation: i64) -> NewRoom {
         ..RoomConfig::default()
     };
     NewRoom {
+        predecessor: None,
         jid: room(name),
         instance: RoomInstance(instance << 65 | 7),
         secret: Secret([7; 32]),

@@ -15,7 +15,7 @@ use warren_model::{Affiliation, PeerConfig, RoomInstance, RoomRows, UnixMs, Vouc
 use warren_xmpp::El;
 
 use super::{Conversation, ConversationState, CopyState, Verdict, route};
-use crate::federation::recovery::Gate;
+use crate::federation::repair::Gate;
 use crate::recovery_call::{Call, Holding};
 
 /// Stands for an end that release 0.2.0 has created.

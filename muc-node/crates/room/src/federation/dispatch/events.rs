@@ -70,11 +70,21 @@ impl Federation<'_> {
             }
         }
         self.room.joins().review_suspension();
+        self.restore_access();
         self.room.joins().drive_all_peerings(Event::Loaded);
         self.room.joins().select_uplink();
         self.room.sender().sequence().recover_pending_messages();
         self.room.sequence().review_held_messages();
         self.room.sender().sharing().update_disclosure(false);
+    }
+
+    /// The room stores its access only when the log grows, and earlier releases stored less of it or none.
+    fn restore_access(&mut self) {
+        self.room.sender().update_access();
+        for peer in self.room.federation.peers().cloned().collect::<Vec<_>>() {
+            let synced_after = self.room.peer_features.transfers.synced_after(&peer);
+            self.room.sender().record_join(&peer, synced_after);
+        }
     }
 
     /// Called after a change of the room's configuration or the site's list of allowed peers.
@@ -83,7 +93,7 @@ impl Federation<'_> {
         self.room.peer_features.transfers.invalidate();
         self.room.joins().review_suspension();
         self.room.sender().sharing().update_disclosure(true);
-        self.room.repair().review_hole();
+        self.room.resumption().review_hole();
         self.room.joins().review_peerings();
     }
 
@@ -93,10 +103,12 @@ impl Federation<'_> {
         self.room.joins().notify_standby(event);
         match event {
             PeerEvent::SyncStarted(peer, sync) => {
+                self.room.sender().record_join(peer, None);
+                self.room.federation.lineage.save_changes(&self.room.info, &mut self.room.outbox);
                 self.room.sender().joins().recall_sequence(peer);
                 self.room.sender().joins().adopt_extensions(peer, sync.extensions);
                 self.room.sender().sequence().negotiate_early_copies(peer, sync);
-                self.room.recovery().schedule_audit(peer, sync);
+                self.room.repair().schedule_audit(peer, sync);
             }
             PeerEvent::Reachable(site) => self.room.sharing().resume_sharing_with(site),
             PeerEvent::Disconnected(peer) => self.room.sender().joins().recall_sequence_if_lost(peer),
@@ -105,7 +117,7 @@ impl Federation<'_> {
         self.room.status().on_peer_event(event);
         self.room.files().on_peer_event(event);
         self.room.erasures().on_peer_event(event);
-        self.room.peer_features.recoveries.on_peer_event(event);
+        self.room.peer_features.repairs.on_peer_event(event);
         self.room.announcements().on_peer_event(event);
     }
 
@@ -119,12 +131,13 @@ impl Federation<'_> {
         self.room.sequence().end_overflowing_peerings();
         self.room.conversation().maintain_conversation();
         self.room.sharing().maintain_sharing();
+        self.room.joins().end_unshared_downlinks();
         self.room.joins().maintain_standby();
         self.room.removal().continue_erasures();
         if self.room.federation.has_peers() {
             self.room.federation.lineage.on_peering(&self.room.info, &mut self.room.outbox);
         }
-        self.room.recovery().continue_recovery();
+        self.room.repair().continue_repairs();
         self.room.sequence().forget_early_arrivals();
         self.room.files().continue_transfers();
         let progressed = self.room.peer_features.transfers.take_progressed();

@@ -1,17 +1,18 @@
 //! Returns to files whose transfer has ended: the large ones that a faster bearer admits or that a standby's hub has since
-//! fetched on request, and the lost ones for which a recovery has found a source.
+//! fetched on request, the lost ones for which a recovery has found a source, and those whose data has vanished.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::files::{Demand, Download, FileAccess, Lane, Limits, Signal};
-use warren_federation::{Retry, Site};
-use warren_model::Seq;
-use warren_model::files::{FileId, FileQuery, FileRow, FileState};
+use warren_federation::files::{Demand, Download, FileAccess, Lane, Limits, Signal, TransferFailure};
+use warren_federation::{PeeringEvent, Retry, Site};
+use warren_model::files::{FileChange, FileId, FileQuery, FileRow, FileState};
+use warren_model::{Row, Seq};
 
 use super::{Purpose, Transfers};
 use crate::federation::PeerFeature;
+use crate::io::Effect;
 
 /// The number of log positions whose files one read returns.
 const SCAN_POSITIONS: u64 = 4096;
@@ -47,8 +48,14 @@ impl Transfers {
     /// The number of files that are still lost, or `None` while the room is trying to get some.
     pub(in crate::federation) fn lost_after_retry(&self) -> Option<u64> {
         let retried = || self.pending.downloads.values().filter(|download| download.is_retry);
-        let is_settled = !self.is_scanning(FileState::Unavailable) && retried().all(Download::is_overdue);
+        let is_scanning = self.is_scanning(FileState::Unavailable) || self.is_verifying();
+        let is_settled = !is_scanning && retried().all(Download::is_overdue);
         is_settled.then(|| self.retries.failures + retried().count() as u64)
+    }
+
+    /// Whether the room is looking for files whose data has vanished from the store.
+    pub(in crate::federation) fn is_verifying(&self) -> bool {
+        self.reads.values().any(|read| matches!(read.purpose, Purpose::Damaged(_) | Purpose::Refetch))
     }
 
     pub(in crate::federation) fn is_overdue(&self, id: FileId) -> bool {
@@ -97,7 +104,7 @@ impl PeerFeature<'_, Transfers> {
 
     /// Adds a source that the recovery trusts, and asks it for the lost files.
     pub(in crate::federation) fn retry_lost_files_from(&mut self, source: &BareJid) {
-        self.grant_for_recovery(source, self.room.log.head());
+        self.exchange_for_repair(source);
         self.state.retries.sources.insert(source.clone());
         for download in self.state.pending.downloads.values_mut().filter(|download| download.is_polling) {
             download.is_retry |= download.search.is_failing() || download.search.is_long;
@@ -111,6 +118,36 @@ impl PeerFeature<'_, Transfers> {
         if !self.state.is_scanning(FileState::Unavailable) {
             self.state.retries.failures = 0;
             self.scan_after(FileState::Unavailable, Seq(0));
+        }
+    }
+
+    /// Fetches the files again whose data has vanished from the store.
+    pub(in crate::federation) fn verify_files(&mut self) {
+        if self.room.info.site().files.is_some() && !self.state.is_verifying() {
+            self.continue_damage_scan(Vec::new(), Seq(0));
+        }
+    }
+
+    pub(super) fn continue_damage_scan(&mut self, files: Vec<FileRow>, after: Seq) {
+        for file in files {
+            let holder = || self.room.federation.peers().find(|peer| self.may_obtain(peer, &file));
+            let Some(source) = file.source.as_ref().or_else(holder).cloned() else { continue };
+            if self.state.pending.downloads.contains_key(&file.id) {
+                continue;
+            }
+            let restarts = file.variants.iter().map(|stored| FileChange::Restart(stored.variant));
+            let changes = [FileChange::Supplier(source.clone()), FileChange::State(FileState::Unavailable)];
+            for change in changes.into_iter().chain(restarts) {
+                self.outbox.persist(Row::File(file.id, change));
+            }
+            self.outbox.push(Effect::Peering(source, PeeringEvent::TransferFailed(TransferFailure::Damaged)));
+            self.state.mark_changed(file.id);
+            self.read_files(Purpose::Refetch, FileQuery::Get(file.id));
+        }
+        if after < self.room.log.head() {
+            let through = Seq(after.0 + SCAN_POSITIONS);
+            let query = FileQuery::Damaged { room: self.room.info.id(), after, through };
+            self.read_files(Purpose::Damaged(through), query);
         }
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use jid::BareJid;
 use warren_federation::ReadId;
+use warren_federation::access::Permit;
 use warren_federation::files::{Absence, Demand, FileAccess, Get, Lane, Request, Response, Signal};
 use warren_model::files::{FileId, FileQuery, FileRow, FileState};
 
@@ -88,14 +89,16 @@ impl PeerFeature<'_, Transfers> {
         changed: &BTreeSet<FileId>,
     ) {
         let (peer, lane) = key;
-        let file = file.filter(|file| self.may_obtain(peer, file));
+        let file = file.filter(|_| self.exchanges_files_with(peer));
+        let permit = file.as_ref().and_then(|file| self.permits().for_file(peer, file));
+        let file = permit.as_ref().map(Permit::item);
         let is_from_primary = self.topology().is_primary(peer);
         let requester = self.state.requesters.get_mut(key);
         let Some(requester) = requester.filter(|requester| requester.read == Some(read)) else { return };
         requester.read = None;
         let Some(Request::Get(mut get)) = requester.queue.pop_front() else { return };
         // This room could fetch the file only from the peer that asks.
-        let is_from_source = file.as_ref().is_some_and(|file| file.source.as_ref() == Some(peer));
+        let is_from_source = file.is_some_and(|file| file.source.as_ref() == Some(peer));
         if is_from_source {
             get.demand = Demand::Automatic;
         }
@@ -104,8 +107,8 @@ impl PeerFeature<'_, Transfers> {
         let is_expected = file.is_none()
             && (site.recovery.is_some() || is_from_primary && self.room.federation.replica.has_file(site, get.id));
         let missing = if is_expected { Absence::Waiting } else { Absence::Unknown };
-        match file.as_ref().map_or(Some(missing), |file| absence(file, &get)) {
-            None => self.send_block(peer, &get, file, data),
+        match file.map_or(Some(missing), |file| absence(file, &get)) {
+            None => permit.iter().for_each(|permit| self.send_block(permit, &get, data)),
             Some(_) if changed.contains(&get.id) => requester.queue.push_front(Request::Get(get)),
             Some(Absence::OnRequest) if is_from_source => {
                 self.send_file_signal(peer, *lane, &Signal::Response(get.number, Response::Absent(Absence::Unknown)));
@@ -117,7 +120,7 @@ impl PeerFeature<'_, Transfers> {
                     }
                     requester.awaited.insert(get.id);
                     if get.demand != Demand::Automatic {
-                        self.demand_download(file, get.demand);
+                        self.demand_download(file.clone(), get.demand);
                     }
                     absence = self.handle_early_request(peer, get.id);
                 }
@@ -127,10 +130,11 @@ impl PeerFeature<'_, Transfers> {
         self.serve_next_request(key);
     }
 
-    fn send_block(&mut self, peer: &BareJid, get: &Get, file: Option<FileRow>, data: &[u8]) {
+    fn send_block(&mut self, permit: &Permit<'_, FileRow>, get: &Get, data: &[u8]) {
+        let peer = permit.peer();
         let lane = Lane::of(get.variant);
         if get.with_manifest
-            && let Some(manifest) = file.and_then(|file| file.manifest)
+            && let Some(manifest) = permit.item().manifest.clone()
         {
             self.send_file_signal(peer, lane, &Signal::Response(get.number, Response::Manifest(Box::new(manifest))));
         }

@@ -15,7 +15,7 @@ use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaEr
 use super::{Joins, openfire};
 use crate::feature::leave;
 use crate::federation::render::{self, PresenceOptions};
-use crate::federation::repair::Positions;
+use crate::federation::resumption::Positions;
 use crate::federation::{PeerEvent, Peering, SyncStart, Topology, presence, sequence};
 use crate::io::Effect;
 use crate::payload::{Cause, Leave, Payload};
@@ -44,7 +44,7 @@ impl Joins<'_> {
         if first.is_none() && !always {
             return;
         }
-        let behind = self.room.repair().time_behind();
+        let behind = self.room.resumption().time_behind();
         let needed_since = self.room.federation.outages.needed_since(peer).filter(|_| behind.is_none());
         let waiting = needed_since.map(|since| self.now.wall.since(since)).filter(|waiting| waiting.as_secs() > 0);
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
@@ -83,7 +83,7 @@ impl Joins<'_> {
             // standby upstream room is configured, because messages may have arrived through that room, and `h` does
             // not cover them.
             if self.topology().is_moving_to(peer) {
-                fmuc = self.room.repair().add_newest_messages(peer, fmuc);
+                fmuc = self.room.resumption().add_newest_messages(peer, fmuc);
             } else if has_no_position || self.policy().has_standby_uplink() {
                 fmuc = sequence::add_seen_ids(&self.room.info, &self.room.federation, fmuc, |_| true);
             }
@@ -138,18 +138,26 @@ impl Joins<'_> {
         if !self.begin_failover(peer, resumed.session) {
             return;
         }
-        self.room.repair().check_response(peer, Some(resumed));
-        self.room.repair().offer_archive_to_rebuilt_relay(peer, resumed, fmuc);
-        self.room.repair().check_for_lost_entries(peer, resumed.h.as_deref());
+        if self.room.info.shares().source() == Some(peer)
+            && resumed.follows_destruction
+            && let Some(peering) = self.room.federation.peering(peer).filter(|it| it.has_lost_its_data(resumed.session))
+        {
+            // This copy has missed the withdrawal. Its backlog was never in the destroyed room, and is still delivered.
+            let acked = peering.row().tx_acked;
+            self.room.federation.lineage.access.record_destruction(acked);
+        }
+        self.room.resumption().check_response(peer, Some(resumed));
+        self.room.resumption().offer_archive_to_rebuilt_relay(peer, resumed, fmuc);
+        self.room.resumption().check_for_lost_entries(peer, resumed.h.as_deref());
         // The switch deletes the acknowledgements of less preferred rooms.
         let seen_limit = Positions::of(self.room, peer).seen_limit();
         self.switch_uplink(peer);
         let mut stale = self.room.occupants.nicks_of_peer(peer);
         stale.retain(|nick| !unchanged.contains(nick));
-        let covered = self.room.repair().covered_by(peer, fmuc);
+        let covered = self.room.resumption().covered_by(peer, fmuc);
         let position = self
             .room
-            .repair()
+            .resumption()
             .position_for_standby(peer, resumed, &covered)
             .or_else(|| Positions::of(self.room, peer).for_response(resumed, &fmuc.seen, seen_limit));
         let now = self.now;
@@ -175,7 +183,7 @@ impl Joins<'_> {
     /// `<resumed/>` to mark the start.
     pub(in crate::federation) fn begin_plain_sync(&mut self, peer: &BareJid) {
         self.room.peer_features.status.forget_peer(peer, &mut self.room.outbox);
-        self.room.repair().check_response(peer, None);
+        self.room.resumption().check_response(peer, None);
         self.switch_uplink(peer);
         let (stale, now) = (self.room.occupants.nicks_of_peer(peer), self.now);
         if let Some(peering) = self.room.federation.peering_mut(peer) {
@@ -329,7 +337,7 @@ impl Joins<'_> {
     /// users have left. A downstream peer gets `<left/>`.
     pub(in crate::federation) fn close_peering(&mut self, peer: &BareJid) {
         let Some(direction) = self.room.federation.peering(peer).map(Peering::direction) else { return };
-        self.room.repair().flush_gap_notices(peer);
+        self.room.resumption().flush_gap_notices(peer);
         self.room.sharing().keep_backlog_for(peer);
         match direction {
             Direction::Downlink => self.sender().send_left(peer),

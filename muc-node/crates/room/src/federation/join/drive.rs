@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::peering::{Action, PeeringContext};
-use warren_federation::{Event, Loss};
+use warren_federation::{Event, JoinRefusal, Loss};
 use warren_model::{Direction, PeeringState};
 use warren_xmpp::broadcast::{LinkActivity, PathState};
 
@@ -43,6 +43,27 @@ impl Joins<'_> {
         }
         self.leave_unneeded_uplinks();
         self.select_uplink();
+    }
+
+    /// Disconnects the downstream rooms that the configuration permits, but with which the room is no longer shared. They
+    /// would otherwise still get the presences and the messages that are not logged.
+    pub(in crate::federation) fn end_unshared_downlinks(&mut self) {
+        let state = &mut self.room.federation;
+        if !state.lineage.take_ended_period() || state.conversation.is_some() {
+            return;
+        }
+        let unshared = state.peerings().filter(|(peer, peering)| {
+            peering.direction() == Direction::Downlink
+                && peering.state() == PeeringState::Up
+                && state.lineage.access.period(peer.domain().as_str()).is_none()
+        });
+        for peer in unshared.map(|(peer, _)| peer.clone()).collect::<Vec<_>>() {
+            // A copy gets a withdrawal instead.
+            if !self.room.peer_features.offers.is_withdrawn_from(peer.domain().as_str()) {
+                self.room.sender().presence().reject_peer(&peer, JoinRefusal::NoMember);
+            }
+            self.drive_peering(&peer, Event::DownstreamEmpty);
+        }
     }
 
     /// Closes all peerings because the room is ending.
@@ -89,7 +110,7 @@ impl Joins<'_> {
                 Action::StopCatchUp => self.room.delivery.stop_catchup(&Target::Peer(peer.clone())),
                 Action::ContinueCatchUp => self.room.sender().sequence().resume_peer_catchup(peer),
                 Action::MeasureClock => self.sender().send_clock(peer, None, false),
-                Action::PostGapNotices => self.room.repair().post_gap_notices(peer),
+                Action::PostGapNotices => self.room.resumption().post_gap_notices(peer),
                 Action::ShowAway => self.show_peer_occupants_away(peer),
                 Action::RemoveOccupants | Action::ExpireOccupants if self.topology().is_returning_ship(peer) => {}
                 Action::RemoveOccupants => self.room.presence().remove_peer_occupants(peer, Cause::Left),

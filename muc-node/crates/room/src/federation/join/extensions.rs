@@ -35,7 +35,7 @@ impl JoinSender<'_> {
             || self.room.info.is_on_demand()
             || self.room.federation.conversation.is_some()
             || self.policy().is_reserve(peer);
-        (!is_exempt).then(|| self.room.peer_features.recoveries.received_check(peer))
+        (!is_exempt).then(|| self.room.peer_features.repairs.received_check(peer))
     }
 
     /// What this room offers in its response to a join with these extensions.

@@ -53,7 +53,7 @@ impl Joins<'_> {
         self.end_failover(peer);
         // A sync starts with the join history at most. Comparing equal archives costs one round trip.
         if self.room.info.primary() == Some(peer) {
-            self.room.recovery().pull_archive(peer);
+            self.room.repair().pull_archive(peer);
         }
     }
 

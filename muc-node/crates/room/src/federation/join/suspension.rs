@@ -1,7 +1,8 @@
 //! Suspends a room's peerings while its FederatedRoom is deleted.
 //!
 //! GitOps tools and restores delete a resource and apply it again. The peers see an ordinary departure, but the room keeps
-//! their stored positions, so that each backlog still arrives afterwards. Messages from the time between stay local.
+//! their stored positions, so that each backlog still arrives afterwards. The time between lies in no period
+//! of the room's access, like that of any other withdrawal.
 
 use warren_federation::{Event, PeeringEvent, PeeringReason};
 use warren_model::{Direction, PeeringState, PeeringStatus, RecordRow, Row};
@@ -18,7 +19,7 @@ impl Joins<'_> {
         let state = &self.room.federation;
         if !has_left {
             self.resume_suspended_peerings();
-        } else if state.suspended.is_none() && (state.has_peers() || state.lineage.has_admissions()) {
+        } else if state.suspended.is_none() && (state.has_peers() || state.lineage.access.periods().next().is_some()) {
             self.suspend_peerings();
         }
     }
@@ -43,25 +44,17 @@ impl Joins<'_> {
         self.room.sequence().publish_pending_locally();
         let body = self.room.log.head().0.to_be_bytes().into();
         self.room.outbox.persist(Row::Record(RecordRow { key: RecordRow::SUSPENDED.into(), body }));
-        self.record_suspension(true);
     }
 
     fn resume_suspended_peerings(&mut self) {
         let Some(peerings) = self.room.federation.suspended.take() else { return };
         self.room.federation.peerings.extend(peerings);
         self.room.outbox.persist(Row::RecordGone(RecordRow::SUSPENDED.into()));
-        self.record_suspension(false);
         self.drive_all_peerings(Event::Loaded);
         // No earlier upstream room's position may decide where a new one starts.
         let uplinks = self.room.federation.uplinks().map(|peering| &peering.row().peer);
         for peer in uplinks.filter(|peer| !self.policy().is_uplink_candidate(peer)).cloned().collect::<Vec<_>>() {
             self.close_peering(&peer);
         }
-    }
-
-    fn record_suspension(&mut self, is_suspended: bool) {
-        let lineage = &mut self.room.federation.lineage;
-        lineage.track_suspension(is_suspended, self.room.log.head().next());
-        lineage.save_changes(&self.room.info, &mut self.room.outbox);
     }
 }

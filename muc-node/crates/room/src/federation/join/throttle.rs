@@ -67,7 +67,7 @@ impl Joins<'_> {
         let Some(oldest) = idle.min_by_key(|(_, peering)| peering.row().since).map(|(other, _)| other.clone()) else {
             return false;
         };
-        self.room.repair().flush_gap_notices(&oldest);
+        self.room.resumption().flush_gap_notices(&oldest);
         self.room.federation.remove(&oldest, &mut self.room.outbox);
         self.room.outbox.persist(Row::PeeringGone(oldest));
         true

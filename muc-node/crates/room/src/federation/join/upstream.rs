@@ -9,7 +9,7 @@ use warren_model::{Direction, Flavour, PeeringState};
 use warren_xmpp::{El, Stanza, ns};
 
 use super::{JoinSender, Joins, throttle};
-use crate::federation::repair::{Positions, Start};
+use crate::federation::resumption::{Positions, Start};
 use crate::federation::{PeerEvent, Peering, SyncStart, Topology, presence, sequence};
 use crate::notice;
 use crate::payload::HistoryLimits;
@@ -66,7 +66,10 @@ impl Joins<'_> {
         if !self.reserve_peering_slot(peer) {
             return self.room.sender().presence().reject_peer(peer, JoinRefusal::TooManyPeerings);
         }
-        let mut start = Positions::of(self.room, peer).for_join(fmuc, joining_user.map(|(user, _)| user));
+        let user = joining_user.map(|(user, _)| user);
+        let evidence = Positions::of(self.room, peer).participation_start(user);
+        self.room.sender().record_join(peer, evidence);
+        let mut start = Positions::of(self.room, peer).for_join(fmuc, user);
         if !start.continues && fmuc.behind.is_some() && injected(self.room.hooks.faults().failover_skips_backlog) {
             start.position = None;
         }
@@ -74,7 +77,7 @@ impl Joins<'_> {
         let join = self.build_join_request(peer, fmuc, start);
         let (head, now) = (self.room.log.head(), self.now);
         let (flavour, wants_full_archive, h) = (join.flavour, join.wants_full_archive, join.h.clone());
-        let covered = self.room.repair().covered_by(peer, fmuc);
+        let covered = self.room.resumption().covered_by(peer, fmuc);
         let fresh = || Peering::new(peer, Direction::Downlink, flavour, head, now);
         let peering = self.room.federation.peering_or_insert(peer, fresh);
         if let Some(position) = position {
@@ -111,14 +114,15 @@ impl Joins<'_> {
                 .attr_opt("p", h)
                 .attr_opt(
                     "remembers",
-                    self.room.repair().remembered_period().map(|period| period.as_secs().to_string()),
+                    self.room.resumption().remembered_period().map(|period| period.as_secs().to_string()),
                 )
+                .attr_opt("destroyed", self.room.peer_features.repairs.follows_destruction().then_some("true"))
                 .attr_opt("none", has_nothing.then_some("true"))
                 .attr_opt("complete", start.is_complete.map(|is_complete| is_complete.to_string()));
             self.sender().send_resumed(peer, accepted.add_to(resumed), fmuc, diff.as_ref());
         }
         self.sender().compare_clocks(peer, extensions.time);
-        self.room.repair().check_for_lost_entries(peer, fmuc.h.as_deref());
+        self.room.resumption().check_for_lost_entries(peer, fmuc.h.as_deref());
         // XEP-0289 listing 4: the existing occupants come first and the joining user last, as in a local join.
         for nick in nicks {
             self.room.sender().sequence().announce_occupant(peer, &nick, false);

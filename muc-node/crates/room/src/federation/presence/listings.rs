@@ -202,10 +202,8 @@ impl PresenceSender<'_> {
     pub(in crate::federation) fn send_unlisting(&mut self, peer: &BareJid, logged: &DecodedRow, unlisting: Unlisting) {
         let row = &logged.row;
         let Some(user) = &row.jid else { return };
-        let lineage = &self.room.federation.lineage;
-        // The full archive must not reveal the room's readers from before the peer's admission.
-        let precedes_peer = lineage.admission(peer).is_some_and(|admission| row.seq <= admission.head)
-            && lineage.past_admissions(peer).is_empty();
+        // The full archive must not reveal the room's readers from before it was shared with the peer.
+        let precedes_peer = self.room.permits().reader(peer).is_newer_than(row.seq);
         let is_unknown = unlisting == Unlisting::Silent && self.room.federation.summarised_at(peer, row.seq);
         let is_withheld = precedes_peer || is_unknown;
         // In a catch-up, the user may have returned since, and the occupant list has preceded this entry.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::{EraseSignal, Record, Retry, SiteState, SiteStates, wire};
+use warren_federation::{EraseSignal, Policy, Record, Retry, SiteState, SiteStates, wire};
 use warren_model::{PeeringState, RecordRow, UnixMs};
 use warren_xmpp::{El, ns};
 
@@ -71,6 +71,26 @@ impl Erasures {
         later.any(|task| task.id == Task::new(user, task.until, None, sent_at).id)
     }
 
+    /// Whether a message from `peer` is one that the user's site has had erased here. A ship's request can overtake the
+    /// backlog between the hub and the standby, and no second request follows that backlog.
+    pub(in crate::federation) fn has_overtaken(
+        &self,
+        policy: Policy<'_>,
+        peer: &BareJid,
+        user: &Jid,
+        sent_at: UnixMs,
+    ) -> bool {
+        self.tasks.values().any(|task| {
+            let (Some(erased), Some(source)) = (&task.user, &task.source) else { return false };
+            sent_at <= task.until
+                && *erased == user.to_bare()
+                && source != peer
+                && (task.own == SiteState::Pending || task.awaits(peer))
+                && policy.is_standby_pair(peer)
+                && policy.is_site_of(source, erased)
+        })
+    }
+
     pub(in crate::federation) fn is_scanning(&self) -> bool {
         self.scan.is_some()
     }
@@ -127,20 +147,6 @@ impl PeerFeature<'_, Erasures> {
             let task = Task::for_own_user(user, until, earlier, self.now.wall);
             self.pass_erasure_on(key, task);
         }
-    }
-
-    /// Whether a message from `peer` is one that the user's site has had erased here. A ship's request can overtake the
-    /// backlog between the hub and the standby, and no second request follows that backlog.
-    pub(in crate::federation) fn has_overtaken(&self, peer: &BareJid, user: &Jid, sent_at: UnixMs) -> bool {
-        self.state.tasks.values().any(|task| {
-            let (Some(erased), Some(source)) = (&task.user, &task.source) else { return false };
-            sent_at <= task.until
-                && *erased == user.to_bare()
-                && source != peer
-                && (task.own == SiteState::Pending || task.awaits(peer))
-                && self.policy().is_standby_pair(peer)
-                && self.policy().is_site_of(source, erased)
-        })
     }
 
     /// Adds a new peering between a ship and the standby to the open tasks.

@@ -4,7 +4,7 @@
 
 use jid::{BareJid, Jid};
 use warren_federation::{BanSignal, Fmuc, MucUser, wire};
-use warren_model::{Affiliation, PeeringState, RemoteKick, RemoteModeration};
+use warren_model::{Affiliation, PeeringState, RemoteKick};
 use warren_xmpp::broadcast::{Audience, Variants};
 use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
@@ -197,18 +197,13 @@ impl Removal<'_> {
 }
 
 impl RemovalSender<'_> {
-    /// Handles a peer's moderation (removal) of a message. Returns the stanza rewritten as this room's own moderation
-    /// notice, or `None` if this room is configured to ignore the peer's moderation.
-    pub(in crate::federation) fn handle_peer_moderation(
-        &mut self,
+    /// Rewrites a peer's moderation (removal) of a message as this room's own moderation notice.
+    pub(in crate::federation) fn as_own_moderation(
+        &self,
         peer: &BareJid,
         stanza: &Stanza,
         moderation: &Moderation,
-    ) -> Option<Stanza> {
-        if self.room.info.remote_policy(peer).moderation == RemoteModeration::Ignore {
-            self.send_removal_ignored(peer, wire::user_element(&Jid::from(peer.clone())));
-            return None;
-        }
+    ) -> Stanza {
         let by = moderation.by.as_ref().and_then(|by| by.resource());
         let by = presence::local_actor_nick(self.room.view(), peer, by.map(ToOwned::to_owned));
         let occupant_id =
@@ -217,7 +212,7 @@ impl RemovalSender<'_> {
         let reason = moderation.reason.as_deref().filter(|reason| !exceeds_chars(reason, MAX_REASON_CHARS));
         let notice = moderation_notice(self.room.info.jid(), &moderation.id, by, reason);
         let rest = stanza.content.filter(|child| matches!(child.ns, ns::FMUC | ns::SID | ns::DELAY));
-        Some(Stanza::new(stanza.head.clone(), rest.concat(&notice)))
+        Stanza::new(stanza.head.clone(), rest.concat(&notice))
     }
 
     /// Records that `user` was notified of being blocked by the peer. Returns true if this is the first notice since
@@ -230,7 +225,7 @@ impl RemovalSender<'_> {
 
     /// Notifies a Warren peer that this room did not apply the peer's ban or message moderation. `about` is an
     /// `<fmuc/>` element that names the banned user, or the peer room if a message was moderated.
-    fn send_removal_ignored(&mut self, peer: &BareJid, about: El) {
+    pub(in crate::federation) fn send_removal_ignored(&mut self, peer: &BareJid, about: El) {
         if !self.room.federation.is_warren(peer) {
             return;
         }

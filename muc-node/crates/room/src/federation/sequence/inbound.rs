@@ -1,5 +1,4 @@
-//! Checks the order of a peer's messages, and passes them to `ingest`. It also checks, for `ingest`, that the peer may
-//! speak for their authors.
+//! Checks the order of a peer's messages, and passes them to `ingest`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +10,6 @@ use warren_model::{LogKind, PeeringState, Role, UnixMs};
 use warren_xmpp::{Content, MessageType, Stanza, ns};
 
 use super::{Sequence, replica};
-use crate::feature::acknowledgement::needs_no_voice;
 use crate::feature::{Moderation, is_transient_message, message, sanitize_message, subject_only, transient};
 use crate::federation::{Peering, presence};
 use crate::payload::Payload;
@@ -32,7 +30,7 @@ impl Sequence<'_> {
                 self.room.federation.save(peer, &mut self.room.outbox);
                 if has_refused {
                     // A standby does not pass on what it refuses, but the preferred upstream room may.
-                    self.room.repair().handle_missing(peer, None);
+                    self.room.resumption().handle_missing(peer, None);
                 }
                 self.schedule_ack(peer);
                 true
@@ -143,7 +141,7 @@ impl Sequence<'_> {
             let local_subject = self.room.log.subject().cloned().filter(|_| rejoined);
             self.handle_peer_subject(peer, from, stanza, fmuc, syncing);
             if syncing {
-                self.room.sender().repair().on_caught_up(peer);
+                self.room.sender().resumption().on_caught_up(peer);
                 self.room.joins().finish_upstream_response(peer);
             }
             if state == Some(PeeringState::Syncing) {
@@ -161,10 +159,8 @@ impl Sequence<'_> {
         if from.is_bare()
             && let Some(moderation) = Moderation::parse(&stanza.content)
         {
-            if let Some(stanza) = self.room.sender().removal().handle_peer_moderation(peer, stanza, &moderation) {
-                self.ingest_peer_message(peer, from, &stanza, fmuc, LogKind::Message, syncing);
-            }
-            return;
+            let notice = self.room.sender().removal().as_own_moderation(peer, stanza, &moderation);
+            return self.ingest_peer_message(peer, from, &notice, fmuc, LogKind::Message, syncing);
         }
         let content = sanitize_message(&stanza.content);
         if is_transient_message(&content) {
@@ -231,7 +227,7 @@ impl Sequence<'_> {
         self.ingest_peer_message(peer, from, stanza, fmuc, LogKind::Subject, syncing);
     }
 
-    /// Returns the local nickname of a remote message's author, or `None` if the author may not send to this room.
+    /// Returns the local nickname of an admitted message's author, or `None` if the stanza names none.
     pub(super) fn resolve_remote_author(
         &mut self,
         peer: &BareJid,
@@ -241,28 +237,10 @@ impl Sequence<'_> {
         kind: LogKind,
         syncing: bool,
     ) -> Option<Nick> {
-        let author = fmuc.from.as_ref()?;
-        let user = Some(author).filter(|user| user.to_bare() != *peer);
-        if user.is_some_and(|user| !self.policy().may_vouch(peer, user)) {
-            return None;
-        }
-        // This room may know the author as an occupant who joined through a different peer. In that case, accept the
-        // message only if `peer` runs Warren. The author's site may just have switched to another upstream room, so
-        // that its messages take a new route. If a message arrives by both routes, this room recognises the id and
-        // drops the second copy.
+        let user = Some(fmuc.from.as_ref()?).filter(|user| user.to_bare() != *peer);
         let other = user
             .and_then(|user| self.topology().occupant_via_other_peer(peer, user))
             .map(|occupant| occupant.nick.clone());
-        if other.is_some() && !self.room.federation.is_warren(peer) {
-            return None;
-        }
-        // Check that the author has voice. This also applies if the author is the peer room itself (`user` is `None`),
-        // because a room's address can have an affiliation here.
-        let privileges = presence::remote_privileges(self.room.view(), peer, author, Privileges::default());
-        let privileges = privileges.ok().filter(|privileges| {
-            privileges.role >= Role::Participant
-                || needs_no_voice(&self.room.federation, author, &sanitize_message(&stanza.content))
-        })?;
         let known =
             user.and_then(|user| self.room.occupants.by_peer_jid(peer, user)).map(|occupant| occupant.nick.clone());
         match (known.or(other), from.resource()) {
@@ -274,6 +252,8 @@ impl Sequence<'_> {
                 if let Some(user) = user.filter(|_| !syncing && wire::delay_stamp(&stanza.content).is_none())
                     && self.room.federation.conversation.is_none()
                     && fmuc.early.is_none()
+                    && let Ok(privileges) =
+                        presence::remote_privileges(self.room.view(), peer, user, Privileges::default())
                 {
                     self.room.presence().add_remote_occupant(peer, user, remote_nick, &Content::empty(), privileges);
                 }

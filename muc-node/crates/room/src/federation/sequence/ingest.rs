@@ -1,4 +1,4 @@
-//! Admits or refuses a peer's message. An admitted message is logged once, and published. `inbound` checks its author.
+//! Logs and publishes a peer's message once, if the room admits it.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use jid::{BareJid, Jid};
 use serde_bytes::ByteBuf;
 use warren_federation::archive::key_of;
 use warren_federation::ids::may_be_issued_by;
-use warren_federation::{Fmuc, is_plausible_timestamp, origin_time, wire};
+use warren_federation::{Fmuc, Refusal, is_plausible_timestamp, origin_time, wire};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::{FmucKeyRow, LogKind, Row, UnixMs};
@@ -19,6 +19,8 @@ use super::{Sequence, replica};
 use crate::attachment;
 use crate::feature::{Moderation, is_reserved_element, message, retract, webhook};
 use crate::federation::Peering;
+use crate::federation::admission::{self, Candidate, Kind, Route};
+use crate::federation::attachments::attach_files;
 use crate::io::Effect;
 use crate::mention::{self, Source};
 use crate::payload::{Message, Payload};
@@ -75,8 +77,7 @@ struct Author<'a> {
 }
 
 impl Sequence<'_> {
-    /// Logs and publishes a peer's message or subject. Drops a duplicate. Refuses a message that was erased or
-    /// removed before it arrived, or whose author may not send to this room.
+    /// Logs and publishes a peer's message or subject. Drops a duplicate, and refuses what the room does not admit.
     pub(super) fn ingest_peer_message(
         &mut self,
         peer: &BareJid,
@@ -109,34 +110,15 @@ impl Sequence<'_> {
         if self.handle_duplicate(&received, digest) {
             return self.room.files().on_files_repeated(peer, &fmuc.attachments);
         }
-        let user = fmuc.from.as_ref().filter(|_| received.moderation.is_none());
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
         if self.is_forgotten_duplicate(&received, sent_at) {
-            return self.room.recovery().audit_message_at(peer, sent_at);
+            return self.room.repair().audit_message_at(peer, sent_at);
         }
-        if user.is_some_and(|user| self.room.erasures().has_overtaken(peer, user, sent_at)) {
-            return self.refuse(peer, stanza, fmuc);
-        }
-        let Some(content) = self.room.conversation().admit_conversation_entry(kind, user, content) else {
-            return self.refuse(peer, stanza, fmuc);
-        };
         let file_source = replica::file_source(self.topology(), peer, fmuc, received.stanza_id.as_ref());
-        let Some(author) = self.resolve_author(&received) else {
-            // An early copy is held or dropped at its turn.
-            if fmuc.early.is_none() {
-                self.hold_or_drop(peer, from, stanza, fmuc, kind);
-            }
-            return;
+        let (author, content) = match self.admit_received(&received, content, sent_at) {
+            Ok(admitted) => admitted,
+            Err(reason) => return self.handle_refusal(&received, reason),
         };
-        if author.jid.as_ref().is_some_and(|user| retract::corrects_removed_message(self.room, user, &content)) {
-            return self.refuse(peer, stanza, fmuc);
-        }
-        if !author.is_reflected && self.is_already_removed(&received, &author, sent_at) {
-            if let Some(user) = &author.jid {
-                retract::remember_refusal(self.room, user, stanza);
-            }
-            return self.refuse(peer, stanza, fmuc);
-        }
         let full_archive = syncing && self.topology().requests_full_archive(peer);
         let (origin, id) = self.id_to_keep(&received, &author);
         let decided =
@@ -170,10 +152,10 @@ impl Sequence<'_> {
             }),
         };
         let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));
-        self.attach_files(&logged, &content, &file_source);
+        attach_files(self.room, &logged, &content, &file_source);
         self.room.status().record_arrival(&logged);
         if let (Some(origin), Some(id)) = (origin, id) {
-            self.room.recovery().stop_missing(key_of(&id, &origin));
+            self.room.repair().stop_missing(key_of(&id, &origin));
             self.remember_id(&received, FmucKeyRow { origin, id, digest, seq: logged.row.seq, at: logged.row.at });
         }
         self.withdraw_retracted(&content);
@@ -196,7 +178,7 @@ impl Sequence<'_> {
         self.room.status().record_refusal(peer, stanza);
         if let Some((by, id)) = wire::stanza_id(&stanza.content, peer) {
             let sent_at = origin_time(self.now, fmuc.t, wire::delay_stamp(&stanza.content));
-            self.room.recovery().store_refusal(peer, (sent_at, key_of(&id, &by)));
+            self.room.repair().store_refusal(peer, (sent_at, key_of(&id, &by)));
         }
     }
 
@@ -211,17 +193,6 @@ impl Sequence<'_> {
         advanced_subject_time(self.room.view(), received.kind, Some(sent_at)).unwrap_or(sent_at)
     }
 
-    /// A removal on another route can arrive before its target.
-    fn is_already_removed(&self, received: &Received<'_>, author: &Author<'_>, sent_at: UnixMs) -> bool {
-        let Some((_, stanza_id)) = &received.stanza_id else { return false };
-        let origin_id = retract::origin_id(&received.stanza.content);
-        let client_ids = [received.stanza.head.id.as_deref(), origin_id.as_deref()];
-        let message = retract::Arrival { stanza_id, client_ids, author: author.jid.as_deref(), sent_at };
-        received.kind == LogKind::Message
-            && received.moderation.is_none()
-            && retract::is_already_removed(self.room, &message)
-    }
-
     /// Whether the message has probably arrived by another route before the recent ids begin. An audit checks the guess.
     fn is_forgotten_duplicate(&mut self, received: &Received<'_>, sent_at: UnixMs) -> bool {
         let Received { peer, stanza_id: Some((origin, _)), kind: LogKind::Message, .. } = received else {
@@ -231,7 +202,7 @@ impl Sequence<'_> {
             && received.delay_stamp().is_some()
             && received.fmuc.early.is_none()
             && self.room.federation.watermarks.covers(origin, peer, sent_at)
-            && self.room.recovery().is_audited_with(peer)
+            && self.room.repair().is_audited_with(peer)
     }
 
     fn is_old_history(&self, received: &Received<'_>, logged: &DecodedRow) -> bool {
@@ -251,7 +222,7 @@ impl Sequence<'_> {
         {
             return false;
         }
-        self.room.recovery().pull_if_lost(
+        self.room.repair().pull_if_lost(
             received.peer,
             id,
             origin_time(self.now, received.fmuc.t, received.delay_stamp()),
@@ -296,26 +267,70 @@ impl Sequence<'_> {
         let Some((by, id)) = &received.stanza_id else { return false };
         (self.room.federation.seen.contains_message(id, by, digest)
             || self.take_turn(received.peer, by, id, digest)
-            || self.room.recovery().has_recovered(id, by))
+            || self.room.repair().has_recovered(id, by))
             && !received.is_reordered
             && !injected(self.room.hooks.faults().dedup_off)
     }
 
-    /// Returns `None` if the author may not send to this room.
-    fn resolve_author<'a>(&mut self, received: &Received<'a>) -> Option<Author<'a>> {
+    /// Returns the author and the content to log.
+    fn admit_received<'a>(
+        &mut self,
+        received: &Received<'a>,
+        content: Content,
+        sent_at: UnixMs,
+    ) -> Result<(Author<'a>, Content), Refusal> {
         let Received { peer, from, stanza, fmuc, kind, syncing, .. } = *received;
-        if received.moderation.is_some() {
-            // `handle_peer_moderation` has already rewritten the stanza as coming from this room.
-            return Some(Author::default());
+        let stanza_id = received.stanza_id.as_ref().map(|(by, id)| (by, &**id));
+        let user = fmuc.from.as_ref().filter(|_| received.moderation.is_none());
+        let content = self.room.conversation().admit_conversation_entry(kind, user, content);
+        let reflected = stanza_id.filter(|_| received.moderation.is_none());
+        let reflected = reflected.and_then(|id| self.sender().resolve_reflection(peer, from.resource(), fmuc, id));
+        let user = user.filter(|user| user.to_bare() != *peer);
+        let candidate = Candidate {
+            peer,
+            route: if reflected.is_some() { Route::Reflection } else { Route::Live { is_declined: content.is_none() } },
+            kind: match &received.moderation {
+                Some(moderation) => Kind::Moderation(moderation),
+                None if kind == LogKind::Subject => Kind::Subject,
+                None => Kind::Message,
+            },
+            stanza_id,
+            client_id: stanza.head.id.as_deref(),
+            author: reflected.as_ref().map(|(user, _)| user).or(user),
+            sent_at,
+            content: content.as_ref().unwrap_or(&stanza.content),
+        };
+        admission::admit(self.room, &candidate)?;
+        let author = match reflected {
+            Some((user, nick)) => Author { jid: Some(Cow::Owned(user)), nick, is_reflected: true },
+            // `as_own_moderation` has already rewritten the stanza as coming from this room.
+            None if received.moderation.is_some() => Author::default(),
+            None => {
+                let nick = self.resolve_remote_author(peer, from, stanza, fmuc, kind, syncing);
+                Author { jid: user.map(Cow::Borrowed), nick: nick.ok_or(Refusal::Malformed)?, is_reflected: false }
+            }
+        };
+        Ok((author, content.ok_or(Refusal::Declined)?))
+    }
+
+    fn handle_refusal(&mut self, received: &Received<'_>, reason: Refusal) {
+        let Received { peer, from, stanza, fmuc, kind, .. } = *received;
+        match reason {
+            Refusal::ModerationIgnored => {
+                self.room.sender().removal().send_removal_ignored(peer, wire::user_element(&Jid::from(peer.clone())));
+            }
+            Refusal::Removed => {
+                if let Some(user) = &fmuc.from {
+                    retract::remember_refusal(self.room, user, stanza);
+                }
+                self.refuse(peer, stanza, fmuc);
+            }
+            Refusal::Erased | Refusal::Declined => self.refuse(peer, stanza, fmuc),
+            // An early copy is held or dropped at its turn.
+            _ if fmuc.early.is_some() => return,
+            _ => self.hold_or_drop(peer, from, stanza, fmuc, kind),
         }
-        if let Some((by, id)) = &received.stanza_id
-            && let Some((user, nick)) = self.sender().resolve_reflection(peer, from.resource(), fmuc, (by, id))
-        {
-            return Some(Author { jid: Some(Cow::Owned(user)), nick, is_reflected: true });
-        }
-        let nick = self.resolve_remote_author(peer, from, stanza, fmuc, kind, syncing)?;
-        let jid = fmuc.from.as_ref().filter(|user| user.to_bare() != *peer).map(Cow::Borrowed);
-        Some(Author { jid, nick, is_reflected: false })
+        admission::report(&mut self.room.outbox, peer, reason);
     }
 
     /// The origin and the id of the new entry. The message keeps its stanza-id only if the id is unused in this room

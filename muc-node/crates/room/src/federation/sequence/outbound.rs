@@ -8,22 +8,22 @@ use std::sync::Arc;
 
 use jid::{BareJid, Jid};
 use warren_federation::Event;
+use warren_federation::access::Permit;
 use warren_federation::wire::{self, peer_occupant_jid};
-use warren_model::{LogKind, Seq, UnixMs};
+use warren_model::{Epoch, LogKind, Seq, UnixMs};
 use warren_xmpp::{Content, El, Head, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::{Sequence, SequenceSender};
 use crate::feature::{Moderation, webhook};
 use crate::federation::Peering;
 use crate::federation::render::{self, PresenceOptions};
-use crate::payload::{Leave, Message, NickChange, Payload, RoleChange};
+use crate::payload::{Leave, NickChange, Payload, RoleChange};
 use crate::render::Item;
 use crate::state::{DecodedRow, Nick, Occupant};
 
 impl Sequence<'_> {
     /// Sends a new log entry to every peer that is connected and up to date, except the peer that it came from.
     pub(crate) fn federate_row(&mut self, logged: &Arc<DecodedRow>) {
-        self.room.repair().withhold_from_later_sites(logged);
         self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
         self.room.federation.record_own_message_id(logged, &self.room.info);
         self.room.peer_features.status.on_logged(logged);
@@ -55,7 +55,7 @@ impl Sequence<'_> {
 
     pub(super) fn send_row_to_peer(&mut self, peer: &BareJid, logged: &Arc<DecodedRow>) {
         let row = &logged.row;
-        if self.room.federation.peer_already_has(peer, logged) || self.topology().precedes_admission(peer, logged) {
+        if self.room.federation.peer_already_has(peer, logged) {
             return;
         }
         match (&logged.payload, &row.jid) {
@@ -187,16 +187,28 @@ impl SequenceSender<'_> {
         fmuc
     }
 
-    /// Sends a logged message to the peer room's bare JID (XEP-0289 listing 6). `extension` goes into `<fmuc/>`.
+    /// Asks for the permit that an entry needs. Without one, the entry does not count as delivered to the peer.
+    pub(super) fn permit<'a>(&mut self, peer: &'a BareJid, logged: &'a DecodedRow) -> Option<Permit<'a, DecodedRow>> {
+        let permit = self.room.permits().for_row(peer, logged);
+        if permit.is_none() {
+            self.room.peer_features.status.on_omitted(peer, logged.row.seq);
+        }
+        permit
+    }
+
+    /// Sends a logged message to the peer room's bare JID (XEP-0289 listing 6). `turn` is the message's place in the
+    /// sequence, and `extension` goes into `<fmuc/>`.
     pub(super) fn send_whole_message(
         &mut self,
-        peer: &BareJid,
-        logged: &DecodedRow,
-        message: &Message,
+        permit: &Permit<'_, DecodedRow>,
+        (epoch, turn): (Epoch, Seq),
         delayed: bool,
         extension: Option<El>,
     ) {
+        let peer = permit.peer();
+        let logged = permit.item();
         let row = &logged.row;
+        let Payload::Message(message) = &logged.payload else { return };
         // Retracted messages are not sent. A message from the room itself (one without a nickname) is sent only if it
         // is a subject or a moderation notice. Only Warren peers get moderation notices, because other software would
         // mistake them for a user's message.
@@ -205,10 +217,10 @@ impl SequenceSender<'_> {
             warren && Content::parse(&message.content).is_ok_and(|content| Moderation::parse(&content).is_some())
         };
         if message.retracted.is_some() {
-            return self.room.peer_features.status.on_omitted(peer, row.seq);
+            return self.room.peer_features.status.on_omitted(peer, turn);
         }
         if !is_federated {
-            return self.room.repair().send_gap_report(peer, logged, message);
+            return self.room.resumption().send_gap_report(peer, logged, message);
         }
         let user = render::author_jid(self.room.info, self.room.occupants, logged);
         let mut fmuc = match &user {
@@ -217,7 +229,7 @@ impl SequenceSender<'_> {
         };
         if delayed
             && self.room.federation.peering(peer).is_some_and(Peering::wants_full_archive)
-            && row.seq <= self.room.log.position_before_history(self.room.info, self.now)
+            && turn <= self.room.log.position_before_history(self.room.info, self.now)
         {
             fmuc = fmuc.child(El::ns("past", ns::WARREN_FMUC));
         }
@@ -226,10 +238,10 @@ impl SequenceSender<'_> {
         if !delayed && let Some(author) = &user {
             self.room.presence().introduce_author(peer, &row.nick, author, message);
         }
-        let id = self.room.info.position_id(row);
+        let id = self.room.info.keys().encode(epoch, turn);
         let fmuc = fmuc.children(self.room.offers().require_offer(peer));
-        let fmuc = self.add_sequence_ids(peer, logged, &id, fmuc).children(extension);
-        let bytes = render::message(self.topology(), peer, logged, message, fmuc, delayed);
+        let fmuc = self.sequence(peer, turn, &id, Some(row.sent_at), fmuc).children(extension);
+        let bytes = render::message(self.topology(), permit, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);
     }
 
@@ -241,13 +253,14 @@ impl SequenceSender<'_> {
         }
         let subject = self.room.log.subject().cloned();
         let id = self.room.info.keys().encode(self.room.info.epoch(), self.room.log.head());
-        let user = subject.as_ref().and_then(|logged| render::author_jid(self.room.info, self.room.occupants, logged));
+        let permit = subject.as_deref().and_then(|logged| self.room.permits().for_row(peer, logged));
+        let user = permit.as_ref().and_then(|it| render::author_jid(self.room.info, self.room.occupants, it.item()));
         let fmuc = wire::user_element(&user.unwrap_or_else(|| Jid::from(self.room.info.jid().clone())));
         let fmuc = fmuc.children(self.room.offers().require_offer(peer));
         let fmuc = self.sequence(peer, self.room.log.head(), &id, None, fmuc);
-        let current = subject.as_ref().map(|logged| (logged, &logged.payload));
-        let bytes = if let Some((logged, Payload::Message(message))) = current {
-            render::message(self.topology(), peer, logged, message, fmuc, true)
+        let current = permit.as_ref().map(|permit| (permit, &permit.item().payload));
+        let bytes = if let Some((permit, Payload::Message(message))) = current {
+            render::message(self.topology(), permit, message, fmuc, true)
         } else {
             let none = StanzaWriter::new(MessageType::Groupchat).from(self.room.info.jid().as_str());
             none.el(El::new("subject")).el(fmuc).finish().to(&Jid::from(peer.clone()))
@@ -258,7 +271,8 @@ impl SequenceSender<'_> {
     /// Sends the subject to Openfire, with the room itself as the sender. Openfire accepts such a subject only as the
     /// end of the response to its join, and drops it at any other time.
     fn send_subject_to_openfire(&mut self, peer: &BareJid) {
-        let text = match self.room.log.subject().map(|logged| &logged.payload) {
+        let permit = self.room.log.subject().and_then(|logged| self.room.permits().for_row(peer, logged));
+        let text = match permit.map(|permit| &permit.item().payload) {
             Some(Payload::Message(message)) => Content::parse(&message.content).ok(),
             _ => None,
         };

@@ -19,8 +19,9 @@ use warren_model::files::FileId;
 use warren_model::{FmucKeyRow, LogKind, LogRow, Now, OutagePolicy, Row, Seq, UnixMs};
 use warren_xmpp::{Condition, El, ErrorType, MessageType, Stanza, StanzaWriter, ns};
 
-use super::{FileSource, Sequence, SequenceSender, attachments};
+use super::{Sequence, SequenceSender};
 use crate::feature::{self, message};
+use crate::federation::attachments::{self, FileSource};
 use crate::federation::{Peering, Topology};
 use crate::ids::MessageDigest;
 use crate::render::delay;

@@ -39,13 +39,21 @@ impl Sequence<'_> {
         deleted: Option<DeletedBacklog>,
     ) {
         let (mark, (cursor, cursor_at)) = (self.room.outbox.mark(), catchup.cursor());
+        // The peer does not miss what it may not have.
+        let sender = self.room.sender();
+        let permits = sender.permits();
+        let is_owed = |it: DeletedBacklog| [it.first_seq, it.last_seq].map(|seq| permits.may_have_position(peer, seq));
+        let has_deleted_owed = deleted.map(is_owed).is_some_and(|ends| ends.contains(&true));
+        let withdrawn_through = permits.reader(peer).withdrawn_through().unwrap_or_default();
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             let counted =
                 peering.gap_ledger().gap_before_page((cursor, cursor_at), &page, deleted, &mut self.room.outbox);
-            let uncounted = peering.has_untracked_gap(catchup.gaps(&page), &page).then(Gap::default);
-            if let Some(gap) = uncounted.or(counted) {
-                self.room.sender().repair().report_outbound_gap(peer, gap, cursor);
-                self.room.repair().post_gap_notices(peer);
+            let missing = catchup.gaps(&page).map(|(after, before)| (after.max(withdrawn_through), before));
+            let missing = missing.filter(|(after, before)| after.next() < *before);
+            let uncounted = peering.has_untracked_gap(missing, &page).then(Gap::default);
+            if let Some(gap) = uncounted.or(counted.filter(|_| has_deleted_owed)) {
+                self.room.sender().resumption().report_outbound_gap(peer, gap, cursor);
+                self.room.resumption().post_gap_notices(peer);
             }
         }
         let is_first_page = catchup.rows_sent() == 0 && !catchup.is_throttled_output;
@@ -109,9 +117,6 @@ impl Sequence<'_> {
         {
             return;
         }
-        if logged.row.kind == LogKind::Message && self.room.federation.is_unshared_with(peer, logged.row.seq) {
-            return self.room.peer_features.status.on_omitted(peer, logged.row.seq);
-        }
         if catchup.is_throttled_output {
             return self.send_row_to_peer(peer, logged);
         }
@@ -121,10 +126,7 @@ impl Sequence<'_> {
             && self.room.federation.peering(peer).is_some_and(|it| {
                 it.send.skips(&logged.row) || it.parts.covered.contains(logged, self.room.info.jid())
             });
-        if is_skipped
-            || self.room.federation.peer_already_has(peer, logged) && !include_own
-            || self.topology().precedes_admission(peer, logged)
-        {
+        if is_skipped || self.room.federation.peer_already_has(peer, logged) && !include_own {
             return;
         }
         // Do not resend old subjects to a downstream room, because it takes any subject to mean that all missed entries

@@ -11,7 +11,7 @@ use warren_model::{FmucKeyRow, LogRow, Seq};
 use warren_xmpp::{El, ns};
 
 use crate::federation::presence::Listings;
-use crate::federation::{FederationState, repair};
+use crate::federation::{FederationState, resumption};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, RoomInfo, RoomLog};
 
@@ -178,7 +178,8 @@ impl<'a> Claims<'a> {
                 _ => entry.seq > base && !overtaken.contains(&entry.origin),
             });
         // The claims do not cover the reports of gaps.
-        let first_report = self.log.history().iter().find(|logged| logged.row.seq > base && repair::has_report(logged));
+        let first_report =
+            self.log.history().iter().find(|logged| logged.row.seq > base && resumption::has_report(logged));
         // Nor do they cover the ends of listings, except those that preceded a named message on its route.
         let first_unlisting = self.listings.first_end_after(self.newest_known().unwrap_or(base).max(base));
         let needed = [first_missing.map(|entry| entry.seq), first_report.map(|logged| logged.row.seq), first_unlisting];

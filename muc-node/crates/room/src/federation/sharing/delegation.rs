@@ -9,7 +9,7 @@ use jid::BareJid;
 use warren_federation::sharing::terms::{self, Assembly};
 use warren_federation::sharing::{Delegation, Part, SiteTerms, copy, element, id_of, presence};
 use warren_federation::{CopyKind, Version, wire};
-use warren_model::{Affiliation, RoomConfig};
+use warren_model::{Affiliation, RoomConfig, Seq};
 use warren_xmpp::El;
 use warren_xmpp::broadcast::PeerClass;
 
@@ -37,8 +37,8 @@ impl PeerFeature<'_, Offers> {
     pub(super) fn delegation_for(&self, standby: &BareJid) -> Delegation {
         let info = self.room.info;
         let sites = self.offers_to_ships().filter_map(|(copy, offer)| {
-            // A suspended site has no admission.
-            let since = self.room.federation.lineage.admission(copy)?.since();
+            // A suspended site has no period.
+            let since = self.room.federation.lineage.access.period(copy.domain().as_str())?.since();
             let terms = SiteTerms { requires: offer.narrowed_at, since, remote: info.remote_policy(copy) };
             Some((copy.domain().as_str().into(), terms))
         });
@@ -63,9 +63,13 @@ impl Sharing<'_> {
             delegation.into_iter().flat_map(|it| &it.sites).filter(|(site, terms)| is_news(site, terms)).collect();
         if self.store_shares(|shares| shares.delegation = delegation.cloned()) {
             self.sender().update_disclosure(true);
+            self.room.sender().update_access();
+            let present = self.room.sender().permits().present();
             let room = &mut *self.room;
             for (site, terms) in admitted {
-                room.federation.lineage.adopt_admission(site, terms.since, &room.log);
+                let first = room.log.history().iter().find(|logged| logged.written_at() >= terms.since);
+                let before = first.map(|logged| Seq(logged.row.seq.0.saturating_sub(1)));
+                room.federation.lineage.access.adopt(site, terms.since, before, present);
             }
             room.federation.lineage.on_append(&room.info, &room.log, &mut room.outbox);
         }

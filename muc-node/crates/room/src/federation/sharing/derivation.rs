@@ -121,7 +121,10 @@ impl PeerFeature<'_, Offers> {
 
     /// Schedules each offer that has changed or is unconfirmed. It is not sent at once, so a room that has just been
     /// loaded first applies its newest declaration.
-    pub(super) fn update_offers(&mut self) {
+    ///
+    /// Returns the copies on the standby, whose offers depend on the others. The caller must pass them to
+    /// [`Self::update_offers_to`].
+    pub(super) fn update_offers(&mut self) -> Vec<BareJid> {
         let info = self.room.info;
         let site = info.site();
         let subscribers = site.peers.values().filter(|peer| peer.offers_rooms);
@@ -133,15 +136,17 @@ impl PeerFeature<'_, Offers> {
             .chain(self.state.by_copy.keys().cloned())
             .collect();
         if copies.is_empty() || is_conversation(info.jid()) {
-            return;
+            return Vec::new();
         }
-        // The standby's offer depends on the others.
         let (standbys, ships): (Vec<_>, Vec<_>) = copies.into_iter().partition(|copy| self.needs_delegation(copy));
         self.update_offers_to(&ships);
-        self.update_offers_to(&standbys);
+        standbys
     }
 
-    fn update_offers_to(&mut self, copies: &[BareJid]) {
+    pub(super) fn update_offers_to(&mut self, copies: &[BareJid]) {
+        if copies.is_empty() {
+            return;
+        }
         let entries = self.shared_entries();
         let updates: Vec<_> = copies.iter().map(|copy| self.derive_offer(copy, &entries)).collect();
         for (copy, update) in copies.iter().zip(updates) {
@@ -179,7 +184,8 @@ impl PeerFeature<'_, Offers> {
 
     fn update_offer(&mut self, copy: &BareJid, update: Update) {
         let Update { digest, access, is_withdrawn, has_lost_route } = update;
-        let offer = self.state.by_copy.entry(copy.clone()).or_default();
+        let has_joined = self.room.federation.peers().any(|peer| peer.domain() == copy.domain());
+        let offer = self.state.by_copy.entry(copy.clone()).or_insert_with(|| Offer::new(!has_joined));
         let was_restricted = offer.is_members_only;
         offer.is_members_only &= !self.room.info.config().members_only;
         let has_changed =

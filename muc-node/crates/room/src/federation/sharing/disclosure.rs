@@ -152,22 +152,6 @@ impl SharingSender<'_> {
     /// connect at any time. With `announce`, the occupants are notified if a site was added.
     pub(in crate::federation) fn update_disclosure(&mut self, announce: bool) {
         let sites: BTreeSet<Box<str>> = self.room.info.policy().permitted_sites().map(Box::from).collect();
-        for (site, after) in
-            self.room.peer_features.transfers.granted_positions().filter(|(site, _)| sites.contains(*site))
-        {
-            self.room.federation.lineage.adopt_unrecorded(site, after, self.room.log.head());
-        }
-        let view = self.room.view();
-        self.room.federation.lineage.set_permitted(&sites, view);
-        self.room.federation.lineage.track_withdrawal(self.room.info, self.room.log.head().next());
-        self.room.federation.lineage.adopt_unrecorded_move(self.room.info);
-        if sites
-            .iter()
-            .any(|site| self.room.info.site().peers.get(site).is_some_and(warren_model::PeerConfig::is_standby))
-        {
-            // The standby's offer states the times of admission, so a reload must not derive later ones.
-            self.room.federation.lineage.on_append(self.room.info, self.room.log, self.room.outbox);
-        }
         let disclosure = &mut self.room.federation.disclosure;
         let has_grown = !sites.is_subset(&disclosure.sites);
         let known = std::mem::replace(&mut disclosure.sites, sites);

@@ -80,6 +80,11 @@ impl Sharing<'_> {
         }
         self.room.federation.sharing.has_heard_source = true;
         self.change_source(|source| source.offer = id.map(str::to_owned));
+        if kind == Withdrawal::Destroyed {
+            let room = &mut *self.room;
+            room.federation.lineage.access.record_destruction(room.log.head());
+            room.federation.lineage.save_changes(&room.info, &mut room.outbox);
+        }
         match kind {
             _ if source.is_withdrawn => {}
             Withdrawal::Detach => self.detach(Detachment::Released),
@@ -127,7 +132,7 @@ impl Sharing<'_> {
         if is_due && !self.room.lifecycle.is_closed() {
             // The tombstone keeps the version, so that an older offer does not create the copy again.
             if let Some(version) = shares.source.as_ref().map(Source::version).filter(|it| *it != Version::NONE) {
-                let tombstone = crate::tombstone::new(self.room.info.jid(), None, None, self.now.wall);
+                let tombstone = crate::tombstone::new(self.room, None, None);
                 self.room.outbox.persist(Row::Tombstone(Tombstone { owner_hash: Some(version.0), ..tombstone }));
             }
             let reason = Some("the room is no longer shared with this site");

@@ -13,7 +13,7 @@ use warren_xmpp::{Condition, El, ErrorType, Stanza, ns};
 
 use super::{Sharing, move_to_hub};
 use crate::feature::{affiliation, config};
-use crate::federation::{Topology, recovery};
+use crate::federation::{Topology, repair};
 use crate::io::Effect;
 
 const NAME_IN_USE: &str = "another room already has this name; destroy it, or rename one of the two";
@@ -31,7 +31,7 @@ pub(in crate::federation) fn report_of_absence(copy: &BareJid, source: &BareJid)
 impl Sharing<'_> {
     /// Gives a new room the role that follows from the stanza that has created it. An offer makes it a copy.
     pub(crate) fn start_copy(&mut self, stanza: &Stanza) {
-        if recovery::recreator(stanza, self.room.info.site()).is_some() {
+        if repair::recreator(stanza, self.room.info.site()).is_some() {
             return self.store_identity(|identity| identity.is_recreated = true);
         }
         if move_to_hub::is_move_request(stanza)
@@ -62,7 +62,7 @@ impl Sharing<'_> {
             former: None,
             queued_bans: BTreeMap::new(),
         };
-        self.room.federation.lineage.keep_local(Seq(0));
+        self.room.federation.lineage.access.keep_local(Seq(0));
         self.change_shares(|shares| shares.source = Some(source));
     }
 
@@ -163,7 +163,7 @@ impl Sharing<'_> {
         });
         self.room.federation.sharing.has_heard_source = true;
         self.room.federation.sharing.has_refused_source = false;
-        self.room.offers().send_signal(peer, Some(id), sharing::accepted());
+        self.room.offers().send_signal(peer, Some(id), sharing::accepted().attr("applied", "true"));
         if part.is_incomplete {
             self.room.offers().keep_copies();
             self.room.federation.sharing.invalidate();
@@ -186,8 +186,8 @@ impl Sharing<'_> {
         }
         if old.room != *peer || is_new_hub {
             // Either room may have messages that the old hub had not passed on.
-            self.room.recovery().pull_archive(peer);
-            self.room.recovery().announce_archive();
+            self.room.repair().pull_archive(peer);
+            self.room.repair().announce_archive();
         }
         let state = self.room.federation.peering_state(peer);
         let is_one_sided = part.needs_join && state == Some(PeeringState::Up);

@@ -9,7 +9,7 @@ use warren_model::{PeerConfig, RoomConfig};
 use super::Sharing;
 use crate::feature::{affiliation, config};
 use crate::federation::Topology;
-use crate::federation::recovery::is_on_former_hub;
+use crate::federation::repair::is_on_former_hub;
 
 impl Sharing<'_> {
     /// Applies `recover --former-hub`.

@@ -211,6 +211,7 @@ impl Sharing<'_> {
             shares.follows_members = follows_members;
         });
         for site in &new_routes {
+            self.room.sender().update_access();
             self.room.federation.lineage.inherit(site);
             self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
         }

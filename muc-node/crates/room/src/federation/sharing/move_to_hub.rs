@@ -10,11 +10,11 @@ use warren_model::fault::injected;
 use warren_model::{Affiliation, RoomCreation};
 use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, StanzaError, ns};
 
-use super::Sharing;
 use super::invitations::next_site;
 use super::offers::is_final;
+use super::{Offers, Sharing};
 use crate::feature::config;
-use crate::federation::recovery;
+use crate::federation::repair;
 use crate::notice::{self, NoticeKind};
 
 const REQUEST_ID: &str = "move";
@@ -56,6 +56,13 @@ pub(crate) fn authorize_move(stanza: &Stanza, site: &Site) -> Result<BareJid, &'
         return Err("it does not accept the room's owner");
     }
     Ok(owner)
+}
+
+impl Offers {
+    /// On the hub: the room of another site from which this one has moved, unless a rebuild has lost that.
+    pub(in crate::federation) fn moved_from(&self) -> Option<&BareJid> {
+        self.state_recovery.identity.moved_from.as_ref().map(|from| &from.room)
+    }
 }
 
 impl Sharing<'_> {
@@ -124,11 +131,12 @@ impl Sharing<'_> {
     /// Makes this room a copy, if `header` is that of the offer for which it has asked.
     pub(super) fn finish_move(&mut self, hub: &BareJid, header: &Header) {
         if self.move_target().as_ref() == Some(hub) && header.moved == Some(self.room.info.instance().to_string()) {
-            let shared_after = self.room.federation.lineage.admission(hub).map(|admission| admission.head);
+            let shared_after =
+                self.room.federation.lineage.access.period(hub.domain().as_str()).map(|period| period.head);
             self.become_copy(hub.clone(), CopyKind::Followed);
             self.store_source(|source| source.confirmed_through = shared_after);
             let room = &mut *self.room;
-            room.federation.lineage.keep_local(shared_after.unwrap_or(room.log.head()));
+            room.federation.lineage.access.keep_local(shared_after.unwrap_or(room.log.head()));
             room.federation.lineage.on_append(&room.info, &room.log, &mut room.outbox);
         }
     }
@@ -136,7 +144,7 @@ impl Sharing<'_> {
     /// On the hub: closes the room that a request of `from` has created, until that request is complete.
     pub(super) fn start_hosting(&mut self, from: BareJid) {
         let info = &self.room.info;
-        let mut closed = recovery::recreated_config(info.jid(), info.site(), self.now);
+        let mut closed = repair::recreated_config(info.jid(), info.site(), self.now);
         closed.owners.user_created.get_or_insert_default().by = info.creation().and_then(|it| it.by.clone());
         config::change(self.room, closed);
         self.store_identity(|identity| identity.moved_from = Some(MovedFrom { room: from, session: None }));

@@ -36,8 +36,10 @@ pub(crate) struct Offers {
 }
 
 impl Offers {
-    pub(in crate::federation) fn has_copy(&self, room: &BareJid) -> bool {
-        self.by_copy.contains_key(room)
+    /// Whether the site `domain` takes part through a copy, and the room has withdrawn its offer.
+    pub(in crate::federation) fn is_withdrawn_from(&self, domain: &str) -> bool {
+        let mut offers = self.by_copy.iter().filter(|(copy, _)| copy.domain().as_str() == domain);
+        offers.any(|(_, offer)| offer.is_followed) && self.copy_at(domain).is_none()
     }
 
     pub(in crate::federation) fn restore(rows: &[RecordRow]) -> Self {
@@ -84,6 +86,8 @@ pub(super) struct Offer {
     /// Mirrors `state` for nodes of release 0.2.0.
     is_confirmed: bool,
     pub(super) is_withdrawn: bool,
+    /// The site takes part as a copy, or has never joined. A withdrawal does not affect a site that declares the room itself.
+    is_followed: bool,
     /// The copy may have members who were lost in a restore or became unroutable, so a withdrawal only detaches it.
     /// Offers carry this as `incomplete`, so that a relay also keeps the copies of those members.
     pub keeps_copy: bool,
@@ -121,6 +125,10 @@ impl Offer {
     /// Whether the site has confirmed a withdrawal.
     pub fn has_ended(&self) -> bool {
         self.is_withdrawn && self.state.is_acknowledged()
+    }
+
+    pub(super) fn new(is_followed: bool) -> Self {
+        Self { is_followed, ..Self::default() }
     }
 
     pub(super) fn is_current(&self) -> bool {
@@ -338,6 +346,18 @@ impl PeerFeature<'_, Offers> {
         for (_, offer) in offers.filter(|(copy, _)| copy.domain().as_str() == domain) {
             offer.state.hurry(self.now);
         }
+    }
+
+    /// Records whether `peer` takes part as a copy. Returns whether that is news.
+    pub(super) fn record_follower(&mut self, peer: &BareJid, is_followed: bool) -> bool {
+        let offers = self.state.by_copy.iter_mut().filter(|(copy, _)| copy.domain() == peer.domain());
+        let mut is_news = false;
+        for (copy, offer) in offers.filter(|(_, offer)| offer.is_followed != is_followed) {
+            offer.is_followed = is_followed;
+            offer.store(copy, self.outbox);
+            is_news = true;
+        }
+        is_news
     }
 
     pub(super) fn handle_versioned_copy(&mut self, copy: &BareJid) {

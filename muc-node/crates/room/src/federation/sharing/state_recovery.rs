@@ -20,7 +20,7 @@ use super::adoption::Journal;
 use super::move_to_hub::MovedFrom;
 use super::{Key, Offers, Sharing};
 use crate::federation::PeerFeature;
-use crate::federation::recovery::Gate;
+use crate::federation::repair::Gate;
 
 /// Outlasts the re-creation of the resources after a restore, which briefly withdraws the offers.
 const UNSHARED_GRACE: Duration = Duration::from_secs(15);

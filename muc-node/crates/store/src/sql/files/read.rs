@@ -13,17 +13,26 @@ use crate::sql::{Columns, Corrupt, Field, Statement, Value};
 /// The condition of the index `file_incomplete`: the states `Waiting`, `Requested` and `OverQuota`.
 const INCOMPLETE: &str = "state IN (3, 4, 6) AND NOT ended";
 
-/// Selects one row for each variant of the matching files. The log of a destroyed room is deleted in portions, so its
-/// files may not have ended yet.
+/// A variant lacks data. Chunks beyond `received` are left from a transfer that has restarted.
+const DAMAGED: &str = "received > (SELECT coalesce(sum(length(data)), 0) FROM file_chunk \
+    WHERE file_chunk.file = file_variant.file AND file_chunk.variant = file_variant.variant AND start < received)";
+
 fn files(filter: &str, order: &str, limit: &str) -> String {
+    files_with(filter, "true", order, limit)
+}
+
+/// Selects one row for each matching variant of the matching files. The log of a destroyed room is deleted in portions, so its
+/// files may not have ended yet.
+fn files_with(filter: &str, variants: &str, order: &str, limit: &str) -> String {
     format!(
         "SELECT id, found.owner, source, room, (SELECT CASE localpart WHEN '' THEN domain \
          ELSE localpart || '@' || domain END FROM room WHERE room.id = found.room), \
-         seq, state, expires_at, manifest, variant, size, received, checkpoint \
+         seq, (SELECT eff FROM log WHERE log.room = found.room AND log.seq = found.seq), \
+         state, expires_at, manifest, variant, size, received, checkpoint \
          FROM (SELECT * FROM file WHERE {filter} AND NOT ended \
          AND coalesce((SELECT domain FROM room WHERE room.id = file.room), '') <> '{DESTROYED_DOMAIN}' \
          ORDER BY {order} {limit}) AS found \
-         LEFT JOIN (SELECT * FROM file_variant) AS part ON part.file = found.id ORDER BY {order}, variant"
+         LEFT JOIN (SELECT * FROM file_variant WHERE {variants}) AS part ON part.file = found.id ORDER BY {order}, variant"
     )
 }
 
@@ -53,6 +62,14 @@ pub fn statements(query: &FileQuery) -> Vec<Statement<'_>> {
             let sql = files("room = ?1 AND seq > ?2 AND seq <= ?3", "seq, id", "");
             vec![Statement::new(sql, [room.value(), after.value(), through.value()])]
         }
+        FileQuery::Damaged { room, after, through } => {
+            let filter = format!(
+                "room = ?1 AND seq > ?2 AND seq <= ?3 \
+                 AND EXISTS (SELECT 1 FROM file_variant WHERE file_variant.file = file.id AND {DAMAGED})"
+            );
+            let sql = files_with(&filter, DAMAGED, "seq, id", "");
+            vec![Statement::new(sql, [room.value(), after.value(), through.value()])]
+        }
         FileQuery::Uploads { uploader, after, max } => {
             let sql = files("owner = ?1 AND source IS NULL AND id > ?2", "id", "LIMIT ?3");
             let after = after.as_ref().map_or(Value::from(""), Field::value);
@@ -76,9 +93,11 @@ pub fn decode(query: &FileQuery, results: impl IntoIterator<Item = Vec<Columns>>
     let mut results = results.into_iter();
     let mut next = || results.next().ok_or_else(|| Corrupt("a statement returned no result".to_owned()));
     Ok(match query {
-        FileQuery::Get(_) | FileQuery::Pending { .. } | FileQuery::Posted { .. } | FileQuery::Uploads { .. } => {
-            QueryResult::Files(decode_files(next()?)?)
-        }
+        FileQuery::Get(_)
+        | FileQuery::Pending { .. }
+        | FileQuery::Posted { .. }
+        | FileQuery::Damaged { .. }
+        | FileQuery::Uploads { .. } => QueryResult::Files(decode_files(next()?)?),
         FileQuery::Read { room, variant, offset, max, .. } => {
             let file = decode_files(next()?)?.pop().filter(|file| room.is_none() || file.room == *room);
             let received = file.as_ref().map_or(0, |file| file.received(*variant));
@@ -102,6 +121,7 @@ fn decode_files(rows: Vec<Columns>) -> Result<Vec<FileRow>, Corrupt> {
             room: c.get()?,
             room_jid: c.get()?,
             seq: c.get()?,
+            sent_at: c.get()?,
             state: c.get()?,
             expires_at: c.get()?,
             manifest: c.get()?,

@@ -36,6 +36,10 @@ pub fn change<'a>(room: RoomId, id: &'a FileId, change: &'a FileChange) -> Vec<S
             ),
             &[seq.value(), source.domain().as_str().into(), source.value(), FileState::Waiting.value()],
         )],
+        FileChange::Supplier(source) => vec![statement(
+            "UPDATE file SET source = ?3 WHERE id = ?1 AND room = ?2 AND source IS NULL AND NOT ended".to_owned(),
+            &[source.value()],
+        )],
         FileChange::Manifest(manifest) => vec![statement(
             format!("UPDATE file SET manifest = ?3 WHERE {ANNOUNCED} AND manifest IS NULL"),
             &[manifest.value()],

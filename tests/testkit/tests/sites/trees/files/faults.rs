@@ -49,10 +49,12 @@ fn peer_that_knows_id_and_hash_obtains_only_the_files_of_messages_that_it_may_re
     let addresses = format!("from='{}' to='{}/u'", user(1, 0), other_room(1));
     world.inject(1, &format!("<presence {addresses}><x xmlns='{}'/></presence>", ns::MUC));
     world.join(HUB, 0);
+    world.configure(HUB, |_, peer| peer.rooms = PeerRooms::Listed);
     let before_history = world.post(HUB, &[1000]);
     for _ in 0..3 {
         world.send_message(HUB, 0);
     }
+    world.configure(HUB, |_, _| {});
     let recent = world.post(HUB, &[1000]);
     let unposted = File::upload(&mut world.sites[HUB], &user(HUB, 0), 1, &[1000]);
     world.advance(MINUTE);

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::time::Duration;
 
-use warren_model::{Affiliation, ClientsConfig, PeerConfig, PeerRooms, RoomConfig, RoomCreation, RoomRows, Vouch};
+use warren_model::{
+    Affiliation, ClientsConfig, FilesConfig, PeerConfig, PeerRooms, RoomConfig, RoomCreation, RoomRows, Vouch,
+};
 use warren_node::Input;
 use warren_store::Model;
 use warren_testkit::memory::{Links, Network, to_xml};
@@ -24,6 +26,8 @@ pub struct Fleet {
     network: Network,
     /// The site to which the ships are connected.
     pub hub: usize,
+    /// Applies to a site from its next [`Self::set_peer`].
+    pub files: Option<FilesConfig>,
     inboxes: BTreeMap<(usize, ConnectionId), String>,
 }
 
@@ -57,7 +61,7 @@ pub fn assert_has(text: &str, part: &str) {
 impl Fleet {
     /// Starts the sites with `nodes` nodes each.
     pub fn new(nodes: usize) -> Self {
-        let mut fleet = Self { network: Network::new(Links::Instant), hub: HUB, inboxes: BTreeMap::new() };
+        let mut fleet = Self { network: Network::new(Links::Instant), hub: HUB, files: None, inboxes: BTreeMap::new() };
         for site in 0..SITES {
             fleet.add_site(&format!("s{site}.lit"), nodes);
             fleet.install(site);
@@ -112,6 +116,7 @@ impl Fleet {
         change(&mut peer);
         let home = format!("s{site}.lit");
         let mut service = self.service(site);
+        service.files.clone_from(&self.files);
         service.room_creation = RoomCreation::HomeUsers;
         service.staff.admins.insert(format!("root@{home}").parse().unwrap());
         service.clients = Some(ClientsConfig::new(home.as_str()));
@@ -174,6 +179,8 @@ impl Fleet {
 
     pub fn wait(&mut self, seconds: u32) {
         self.advance(Duration::from_secs(seconds.into()));
+        // The notification of an urgent message goes to each member's own address.
+        self.to_users.retain(|stanza| !to_xml(stanza).contains("'Urgency'"));
         assert!(self.to_users.is_empty(), "no link carries {:?}", self.to_users);
         let hub = self.hub;
         for ship in (1..SITES).filter(|site| *site != hub) {

@@ -85,6 +85,10 @@ fn backlogs_arrive_after_the_resource_is_applied_again() {
         }
         fleet.retain(site, "ops");
         fleet.say((site, "ann"), "ops", "in between");
+        // A downstream site gets the join history, as after any withdrawal.
+        for _ in 0..open().history.max_messages {
+            fleet.say((site, "ann"), "ops", "recent");
+        }
         if has_seen_deletion {
             fleet.restart(site);
             fleet.join((site, "ann"), "ops");

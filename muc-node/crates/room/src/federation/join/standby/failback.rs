@@ -92,7 +92,7 @@ impl Joins<'_> {
         match joined {
             None => Some(state.standby.failback.waiting_since + MAX_WAIT_FOR_STANDBY),
             Some((standby, _))
-                if self.room.peer_features.recoveries.is_recovering_from(self.room.info.site(), standby) =>
+                if self.room.peer_features.repairs.is_recovering_from(self.room.info.site(), standby) =>
             {
                 Some(self.now.mono + MAX_WAIT_FOR_STANDBY)
             }

@@ -58,9 +58,8 @@ impl Sequence<'_> {
         if from.is_bare()
             && let Some(moderation) = Moderation::parse(&stanza.content)
         {
-            if let Some(notice) = self.room.sender().removal().handle_peer_moderation(peer, stanza, &moderation) {
-                self.ingest_peer_message(peer, from, &notice, fmuc, LogKind::Message, false);
-            }
+            let notice = self.room.sender().removal().as_own_moderation(peer, stanza, &moderation);
+            self.ingest_peer_message(peer, from, &notice, fmuc, LogKind::Message, false);
         } else if !is_transient_message(&sanitize_message(&stanza.content)) {
             self.ingest_peer_message(peer, from, stanza, fmuc, LogKind::Message, false);
         }

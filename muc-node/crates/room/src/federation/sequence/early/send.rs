@@ -215,7 +215,7 @@ impl SequenceSender<'_> {
         let due: Vec<_> = early
             .with_priority(priority)
             .filter(|(seq, candidate)| !is_delivered(candidate) && !copies.progress.contains_key(*seq))
-            .filter(|(seq, _)| !self.room.federation.is_unshared_with(peer, **seq))
+            .filter(|(seq, _)| self.room.permits().may_have_position(peer, **seq))
             .filter(|(seq, candidate)| candidate.follows.is_none_or(peer_has) && would_wait(**seq, candidate))
             .take(if priority == Priority::Live { usize::MAX } else { free })
             .map(|(seq, candidate)| (*seq, candidate.id.clone()))
@@ -290,12 +290,13 @@ impl SequenceSender<'_> {
         }
     }
 
-    /// Returns false if the message has been retracted.
+    /// Returns false if the message has been retracted, or if the peer may not have it.
     fn send_early_copy(&mut self, peer: &BareJid, logged: &DecodedRow, priority: Priority) -> bool {
         let Payload::Message(message) = &logged.payload else { return false };
         if message.retracted.is_some() {
             return false;
         }
+        let Some(permit) = self.room.permits().for_row(peer, logged) else { return false };
         let info = self.room.info;
         let durable = &mut self.room.federation.early.durable;
         if durable.sent_through < logged.row.seq {
@@ -314,7 +315,7 @@ impl SequenceSender<'_> {
             Priority::Acknowledgement => PeerClass::Reaction,
             Priority::Live => PeerClass::Live,
         };
-        let bytes = render::message(self.topology(), peer, logged, message, fmuc, is_late);
+        let bytes = render::message(self.topology(), &permit, message, fmuc, is_late);
         self.room.outbox.send_to_peer_as(peer, class, bytes);
         true
     }

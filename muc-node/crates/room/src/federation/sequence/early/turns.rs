@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use jid::{BareJid, Jid};
 use warren_federation::{EarlySignal, Gap, ReadId, wire};
-use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
+use warren_model::{LogKind, Query, QueryResult, Seq};
 use warren_xmpp::{El, MessageType, StanzaWriter, ns};
 
 use crate::catchup;
@@ -147,15 +147,15 @@ impl SequenceSender<'_> {
         let found = self.room.federation.early.lookups.found.get(&turn.seq).cloned().flatten();
         let early = found.or_else(|| self.recent_message(turn.seq));
         match early.as_deref() {
-            Some(DecodedRow { row, payload: Payload::Message(message) }) if message.retracted.is_none() => {
-                let row = LogRow { seq: logged.row.seq, epoch: logged.row.epoch, ..row.clone() };
-                let moved = DecodedRow { row, payload: Payload::Message(message.clone()) };
-                return self.send_whole_message(peer, &moved, message, true, None);
+            Some(early @ DecodedRow { payload: Payload::Message(message), .. }) if message.retracted.is_none() => {
+                if let Some(permit) = self.permit(peer, early) {
+                    return self.send_whole_message(&permit, (logged.row.epoch, logged.row.seq), true, None);
+                }
             }
             Some(_) => {}
             None => {
                 let gap = Gap { messages: 1, ..Gap::default() };
-                self.room.repair().report_outbound_gap(peer, gap, Seq(logged.row.seq.0.saturating_sub(1)));
+                self.room.resumption().report_outbound_gap(peer, gap, Seq(logged.row.seq.0.saturating_sub(1)));
             }
         }
         self.room.peer_features.status.on_omitted(peer, logged.row.seq);
@@ -172,9 +172,11 @@ impl SequenceSender<'_> {
         message: &Message,
         delayed: bool,
     ) {
+        let Some(permit) = self.permit(peer, logged) else { return };
+        let position = (logged.row.epoch, logged.row.seq);
         if message.early {
             if self.gets_copies_in_sequence(peer) {
-                self.send_whole_message(peer, logged, message, delayed, Some(EarlySignal::Copy.to_element()));
+                self.send_whole_message(&permit, position, delayed, Some(EarlySignal::Copy.to_element()));
             }
             return;
         }
@@ -188,7 +190,7 @@ impl SequenceSender<'_> {
             self.room.peer_features.status.on_omitted(peer, seq);
             EarlySignal::Withdrawn
         } else {
-            return self.send_whole_message(peer, logged, message, delayed, None);
+            return self.send_whole_message(&permit, position, delayed, None);
         };
         let origin = message.origin.as_ref().unwrap_or(self.room.info.jid()).clone();
         let turn = Turn { seq, origin, id: self.room.info.id_of(&logged.row) };
@@ -205,12 +207,10 @@ impl SequenceSender<'_> {
         // A message that did not overtake has its turn at its own position, which replaces the copy.
         ordered.extend(turns);
         for (seq, (logged, signal)) in ordered {
-            let Payload::Message(message) = &logged.payload else { continue };
+            let Some(permit) = self.permit(peer, logged) else { continue };
             // The peer acknowledges an id, which must have this node's epoch if this node has logged the turn.
             let epoch = if seq > self.room.log.loaded_head() { self.room.info.epoch() } else { logged.row.epoch };
-            let moved =
-                DecodedRow { row: LogRow { seq, epoch, ..logged.row.clone() }, payload: logged.payload.clone() };
-            self.send_whole_message(peer, &moved, message, true, signal.as_ref().map(EarlySignal::to_element));
+            self.send_whole_message(&permit, (epoch, seq), true, signal.as_ref().map(EarlySignal::to_element));
         }
     }
 

@@ -8,7 +8,7 @@ use warren_xmpp::{ChildRef, Condition, ErrorType, Kind, Stanza, StanzaError, ns}
 use super::{
     DELIVERY_UNCONFIRMED, PRIMARY_UNREACHABLE, PendingMessage, REJECTED_BY_PRIMARY, current_nick_of, persistence,
 };
-use crate::federation::sequence::attachments::FileSource;
+use crate::federation::attachments::FileSource;
 use crate::federation::sequence::{Sequence, SequenceSender};
 use crate::federation::{Peering, Topology, presence};
 use crate::state::{Nick, RoomView};

@@ -10,7 +10,7 @@ use warren_federation::{Record, Version};
 use warren_model::UnixMs;
 use warren_model::backoff::Backoff;
 
-use super::Recovery;
+use super::Repair;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 
 /// Sources that finish within this time of each other share an announcement.
@@ -66,7 +66,7 @@ impl Announcer {
     }
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     /// Records that an entry with this time was added or removed. `messages` is what the notice counts.
     pub(super) fn note_recovered(&mut self, source: &BareJid, time: UnixMs, messages: u64) {
         let batch = self.schedule_recovery_announcement(source);
@@ -77,7 +77,7 @@ impl Recovery<'_> {
 
     /// Schedules an announcement.
     pub(super) fn schedule_recovery_announcement(&mut self, source: &BareJid) -> &mut Batch {
-        let announcer = &mut self.room.peer_features.recoveries.announcer;
+        let announcer = &mut self.room.peer_features.repairs.announcer;
         announcer.changed_at = Some(self.now.mono);
         announcer.is_unsaved = true;
         let batch = announcer.unannounced.get_or_insert_with(|| Batch { first: UnixMs(u64::MAX), ..Batch::default() });
@@ -92,7 +92,7 @@ impl Recovery<'_> {
     }
 
     pub(super) fn handle_noted_change(&mut self, peer: &BareJid, version: Version) {
-        let announcer = &mut self.room.peer_features.recoveries.announcer;
+        let announcer = &mut self.room.peer_features.repairs.announcer;
         if version == announcer.version && announcer.attempts.remove(peer).is_some() {
             announcer.informed.retain(|other| self.room.federation.is_peer(other));
             announcer.informed.insert(peer.clone());
@@ -101,20 +101,20 @@ impl Recovery<'_> {
     }
 
     pub(super) fn announce_due_changes(&mut self) {
-        let recoveries = &mut self.room.peer_features.recoveries;
-        if let Some(batch) = &recoveries.announcer.unannounced {
+        let repairs = &mut self.room.peer_features.repairs;
+        if let Some(batch) = &repairs.announcer.unannounced {
             let is_running =
-                batch.sources.iter().filter_map(|source| recoveries.pulls.get(source)).any(super::Pull::is_busy);
-            let due = *recoveries.announcer.changed_at.get_or_insert(self.now.mono)
+                batch.sources.iter().filter_map(|source| repairs.pulls.get(source)).any(super::Pull::is_busy);
+            let due = *repairs.announcer.changed_at.get_or_insert(self.now.mono)
                 + if is_running { STALLED_TIME } else { QUIET_TIME };
             if due > self.now.mono {
-                recoveries.wake_at(due);
-            } else if let Some(batch) = recoveries.announcer.unannounced.take() {
+                repairs.wake_at(due);
+            } else if let Some(batch) = repairs.announcer.unannounced.take() {
                 self.announce_recovered(batch);
             }
         }
         self.inform_peers_of_recovery();
-        let announcer = &mut self.room.peer_features.recoveries.announcer;
+        let announcer = &mut self.room.peer_features.repairs.announcer;
         if std::mem::take(&mut announcer.is_unsaved) {
             announcer.save(self.room.info.jid(), &mut self.room.outbox);
         }
@@ -140,7 +140,7 @@ impl Recovery<'_> {
         }
         // A pull would bypass the consent of a conversation's recipient.
         if self.room.federation.conversation.is_some() {
-            self.recoveries().announcer.is_unsaved = true;
+            self.repairs().announcer.is_unsaved = true;
             return;
         }
         let range = if follows_loss {
@@ -148,7 +148,7 @@ impl Recovery<'_> {
         } else {
             Range::of_times(first, last)
         };
-        let announcer = &mut self.room.peer_features.recoveries.announcer;
+        let announcer = &mut self.room.peer_features.repairs.announcer;
         // A sole source has nothing to learn, unless the lost room was its upstream room.
         let may_be_behind = follows_loss && !sources.iter().all(|source| self.room.federation.has_uplink_to(source));
         if may_be_behind || sources.len() > 1 || announcer.range.is_some() && !sources.is_subset(&announcer.informed) {
@@ -164,7 +164,7 @@ impl Recovery<'_> {
     }
 
     fn inform_peers_of_recovery(&mut self) {
-        let announcer = &mut self.room.peer_features.recoveries.announcer;
+        let announcer = &mut self.room.peer_features.repairs.announcer;
         let Some(range) = announcer.range else { return };
         let version = announcer.version;
         if self.now.wall.since(UnixMs(version.0)) > LIFETIME {
@@ -179,8 +179,8 @@ impl Recovery<'_> {
             .collect();
         for peer in peers {
             let retry = self.policy().peer_timers(&peer).retry;
-            let recoveries = &mut self.room.peer_features.recoveries;
-            let (due, backoff) = recoveries.announcer.attempts.entry(peer.clone()).or_default();
+            let repairs = &mut self.room.peer_features.repairs;
+            let (due, backoff) = repairs.announcer.attempts.entry(peer.clone()).or_default();
             // The signal would wait behind the backlog.
             if backoff.attempts() >= MAX_ATTEMPTS || self.room.delivery.is_syncing(&peer) {
                 continue;
@@ -190,9 +190,9 @@ impl Recovery<'_> {
                 *due = self.now.mono + backoff.advance(retry, LIFETIME);
             }
             let next = *due;
-            recoveries.wake_at(next);
+            repairs.wake_at(next);
             if is_due {
-                self.send_recovery_signal(&peer, &Signal::Changed(version, range));
+                self.send_archive_signal(&peer, &Signal::Changed(version, range));
             }
         }
     }

@@ -5,13 +5,14 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::archive::{
-    Archived, Assembly, Comparison, Item, Key, MAX_ENTRIES, MAX_KEYS, Piece, Range, Request, Response, Signal, State,
+    Archived, Assembly, Comparison, Item, Key, MAX_ENTRIES, MAX_KEYS, Piece, Point, Range, Request, Response, Signal,
+    State,
 };
 use warren_model::archive_order::Run;
 use warren_model::backoff::Backoff;
 use warren_model::{LogKind, LogRow, Now, Seq, UnixMs};
 
-use super::{Pull, Purpose, Recovery};
+use super::{Pull, Purpose, Repair};
 use crate::state::DecodedRow;
 
 /// After this many attempts, the recovery proceeds without a peering, and a refusal is final.
@@ -40,6 +41,8 @@ pub(super) struct Session {
     pub removals: VecDeque<(Seq, Archived)>,
     wants_admissions: bool,
     has_sent_proofs: bool,
+    /// Before this point, the session only compares the states of the entries that the room has.
+    fetches_from: Point,
     withdrawn: Vec<Range>,
     steps: usize,
 
@@ -83,7 +86,7 @@ impl Session {
     }
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     /// Handles a response, and sends the request that is due. Returns true when the session has ended.
     pub(super) fn advance_session(&mut self, source: &BareJid, pull: &mut Pull, session: &mut Session) -> bool {
         let timers = self.policy().peer_timers(source);
@@ -114,7 +117,7 @@ impl Recovery<'_> {
                 self.read_archive(Purpose::Remove(source.clone()), seq, seq, 1);
                 return false;
             }
-            let Some(request) = self.next_archive_request(source, session) else {
+            let Some(request) = self.next_archive_request(source, pull, session) else {
                 if !session.is_audit
                     && pull.has_left_nothing_out()
                     && let Some(peering) = self.room.federation.peering_mut(source)
@@ -124,7 +127,7 @@ impl Recovery<'_> {
                 return true;
             };
             // A response to a request from before a restart must not match.
-            let last = &mut self.room.peer_features.recoveries.last_request;
+            let last = &mut self.room.peer_features.repairs.last_request;
             *last = (*last + 1).max(self.now.wall.0.saturating_mul(1000));
             session.request = Some((*last, request));
             session.hurry();
@@ -135,15 +138,15 @@ impl Recovery<'_> {
             if let Request::Compare { no_wait, .. } = &mut request {
                 *no_wait = session.waits.attempts() >= MAX_WAITS;
             }
-            self.send_recovery_signal(source, &Signal::Request(number, request));
+            self.send_archive_signal(source, &Signal::Request(number, request));
             session.active_at = self.now.mono;
             session.delay = session.timeouts.advance(timers.retry, max_delay);
         }
-        self.recoveries().wake_at(session.active_at + session.delay);
+        self.repairs().wake_at(session.active_at + session.delay);
         false
     }
 
-    fn next_archive_request(&self, source: &BareJid, session: &mut Session) -> Option<Request> {
+    fn next_archive_request(&self, source: &BareJid, pull: &Pull, session: &mut Session) -> Option<Request> {
         if !session.keys.is_empty() {
             return Some(Request::Fetch(session.keys.iter().copied().collect()));
         }
@@ -152,10 +155,19 @@ impl Recovery<'_> {
             return Some(Request::Admissions);
         }
         let audit = session.is_audit;
-        let since = self.recoverable_since();
+        // An audit covers the removals of all entries that the room has.
+        let since = if audit { UnixMs(0) } else { self.wanted_since(source, pull) };
         if !session.has_sent_proofs {
-            let start = if audit { since.max(self.audited_since(source)) } else { UnixMs(0) };
-            session.ranges.push(Range(session.range.0.max((start, 0)), session.range.1));
+            if audit {
+                let audited_since = self.room.peer_features.repairs.audited_since(&self.room.federation, source);
+                session.fetches_from = (self.wanted_since(source, pull).max(audited_since), 0);
+            }
+            let Range(first, end) = session.range;
+            session.ranges.push(Range(first.max(session.fetches_from), end));
+            let older = Range(first, end.min(session.fetches_from));
+            if let Some((oldest, _)) = self.archive_index().range(older).find(|(_, it)| it.kind == LogKind::Message) {
+                session.ranges.push(Range(*oldest, older.1));
+            }
             session.withdrawn = self.withdrawn_ranges();
         }
         let is_compared = |item: &Item| !audit || item.kind == LogKind::Message;
@@ -167,12 +179,6 @@ impl Recovery<'_> {
         let lost = proofs.is_some() && self.room.federation.lineage.was_recovered();
         let withdrawn = session.withdrawn.iter().copied().filter(|period| period.overlaps(range)).collect();
         Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit, keep, lost, withdrawn })
-    }
-
-    /// The time of the oldest message that this room's retention would have kept.
-    pub(super) fn recoverable_since(&self) -> UnixMs {
-        let by_size = self.archive_index().complete_since(&self.room.info.config().retention);
-        self.archive_cutoff().unwrap_or_default().max(by_size)
     }
 
     /// The trimmer lets a room exceed its retention by the recovered entries, so these need a limit of their own.
@@ -212,9 +218,12 @@ impl Recovery<'_> {
             (Request::Compare { range, .. }, Response::Keys(keys)) if keys.len() <= MAX_KEYS => {
                 // The list has no times, so the entries of a range that has partly expired are judged one by one.
                 let skips_relayed = !self.is_trusted_source(source)
-                    && range.0.0 >= self.recoverable_since().max(pull.trusted_before(self.now.wall));
+                    && range.0.0 >= self.wanted_since(source, pull).max(pull.trusted_before(self.now.wall));
                 for (key, state, is_relayed) in keys {
                     let local = self.archive_index().get(key).map(|(_, item)| item.state);
+                    if local.is_none() && range.0 < session.fetches_from {
+                        continue;
+                    }
                     let is_refused = local.is_none() && !pull.is_called() && self.has_refused_key(source, key);
                     if is_relayed && skips_relayed {
                         if local.is_none() && state == State::Intact {
@@ -236,7 +245,7 @@ impl Recovery<'_> {
                 self.accept_archive_page(source, pull, session, entries);
             }
             (Request::Admissions, Response::Admissions(sites)) => {
-                self.confirm_admissions(sites.iter().map(|(site, since)| (&**site, *since)));
+                self.confirm_periods(sites.iter().map(|(site, since)| (&**site, *since)));
             }
             _ => return Err(MALFORMED.into()),
         }
@@ -244,7 +253,7 @@ impl Recovery<'_> {
     }
 
     pub(super) fn on_removal_read(&mut self, source: &BareJid, mut rows: Vec<LogRow>) {
-        let session = self.recoveries().pulls.get_mut(source).and_then(|pull| pull.session.as_mut());
+        let session = self.repairs().pulls.get_mut(source).and_then(|pull| pull.session.as_mut());
         let row = rows.pop();
         let is_wanted = |(seq, _): &mut (Seq, Archived)| row.as_ref().is_none_or(|row| row.seq == *seq);
         if let Some((_, entry)) = session.and_then(|session| session.removals.pop_front_if(is_wanted))

@@ -8,8 +8,7 @@ use warren_federation::{Fmuc, Resumed};
 use warren_model::{LogKind, Seq};
 use warren_xmpp::El;
 
-use super::{Repair, gap_notices};
-use crate::federation::Topology;
+use super::{Resumption, gap_notices};
 use crate::federation::sequence::{self, Claims};
 use crate::notice;
 use crate::payload::Payload;
@@ -32,19 +31,7 @@ impl Covered {
     }
 }
 
-impl Topology<'_> {
-    /// On the standby: whether `logged` is a message from before the hub admitted the site of `peer`. That
-    /// site can join before the hub's backlog arrives.
-    pub(in crate::federation) fn precedes_admission(self, peer: &BareJid, logged: &DecodedRow) -> bool {
-        let row = &logged.row;
-        row.kind == LogKind::Message
-            && self.info.primary().is_some_and(|hub| row.ingress.as_ref() == Some(hub))
-            && !self.policy().shares_archive(peer)
-            && self.state.lineage.admission(peer).is_some_and(|it| logged.written_at() < it.since())
-    }
-}
-
-impl Repair<'_> {
+impl Resumption<'_> {
     /// States in such a join what this copy has. The response covers only the origins that have a `<seen/>`.
     pub(in crate::federation) fn add_newest_messages(&self, peer: &BareJid, fmuc: El) -> El {
         let info = &self.room.info;
@@ -67,16 +54,6 @@ impl Repair<'_> {
         let claims = Claims::new(&room.info, &room.log, &room.federation, peer, &fmuc.seen, false);
         let known = claims.with_hashes(fmuc.newest.as_deref()).positions();
         Covered(known.chain([(peer.clone(), room.log.head())]).collect())
-    }
-
-    /// On the standby: keeps a message of the hub's backlog from the sites that were admitted after it.
-    pub(in crate::federation) fn withhold_from_later_sites(&mut self, logged: &DecodedRow) {
-        let row = &logged.row;
-        if row.kind == LogKind::Message && row.ingress.is_some() && row.ingress.as_ref() == self.room.info.primary() {
-            let state = &mut self.room.federation;
-            let previous = state.seen.arrivals().map(|(_, seq, _)| seq).rfind(|seq| *seq < row.seq);
-            state.lineage.exclude_older(row.seq, logged.written_at(), previous.unwrap_or_default());
-        }
     }
 
     /// On the standby: the period in which it can tell that no message of a room has arrived. `None` for all time.

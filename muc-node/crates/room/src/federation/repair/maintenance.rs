@@ -7,7 +7,7 @@ use warren_model::archive_order::Segment;
 use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{LogKind, LogRow, Query, Row, Seq, UnixMs};
 
-use super::{Purpose, Recovery};
+use super::{Purpose, Repair};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, HISTORY_WINDOW};
 
@@ -24,7 +24,7 @@ pub(super) struct Maintenance {
     pub awaits_expiry: bool,
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     /// The time before which messages have expired.
     pub(super) fn archive_cutoff(&self) -> Option<UnixMs> {
         let info = &self.room.info;
@@ -33,14 +33,14 @@ impl Recovery<'_> {
 
     /// Reads the join history again. Called if recovered messages may have displaced newer ones from the loaded rows.
     pub(crate) fn reload_join_history(&mut self) {
-        let maintenance = &mut self.room.peer_features.recoveries.maintenance;
+        let maintenance = &mut self.room.peer_features.repairs.maintenance;
         maintenance.unread = self.room.log.order().segments(self.room.log.head().next());
         let configured = usize::try_from(self.room.info.config().history.max_messages).unwrap_or(usize::MAX);
         maintenance.wanted_rows = configured.min(HISTORY_WINDOW.messages);
     }
 
     pub(super) fn maintain_recovered_entries(&mut self) {
-        let maintenance = &self.room.peer_features.recoveries.maintenance;
+        let maintenance = &self.room.peer_features.repairs.maintenance;
         if let Some(&Segment { after, before, .. }) = maintenance.unread.last()
             && maintenance.wanted_rows > 0
         {
@@ -51,27 +51,27 @@ impl Recovery<'_> {
                 backwards: true,
                 max: maintenance.wanted_rows,
             };
-            self.read_for_recovery(Purpose::History, query);
+            self.read_for_repair(Purpose::History, query);
         }
 
         let cutoff = self.archive_cutoff();
         let mut runs = self.room.log.order().runs().iter().filter(|run| run.kept_from <= run.last).peekable();
-        let recoveries = &mut self.room.peer_features.recoveries;
-        recoveries.maintenance.awaits_expiry = cutoff.is_some() && runs.peek().is_some();
-        if !recoveries.maintenance.awaits_expiry {
+        let repairs = &mut self.room.peer_features.repairs;
+        repairs.maintenance.awaits_expiry = cutoff.is_some() && runs.peek().is_some();
+        if !repairs.maintenance.awaits_expiry {
             return;
         }
-        if recoveries.maintenance.next_expiry <= self.now.mono {
+        if repairs.maintenance.next_expiry <= self.now.mono {
             if let Some(run) = runs.find(|run| Some(run.first_at) < cutoff).copied() {
                 return self.read_archive(Purpose::Expiry(run.kept_from), run.kept_from, run.last, EXPIRY_PAGE_ROWS);
             }
-            recoveries.maintenance.next_expiry = self.now.mono + EXPIRY_INTERVAL;
+            repairs.maintenance.next_expiry = self.now.mono + EXPIRY_INTERVAL;
         }
-        recoveries.wake_at(recoveries.maintenance.next_expiry);
+        repairs.wake_at(repairs.maintenance.next_expiry);
     }
 
     pub(super) fn on_history_read(&mut self, rows: Vec<LogRow>) {
-        let maintenance = &mut self.room.peer_features.recoveries.maintenance;
+        let maintenance = &mut self.room.peer_features.repairs.maintenance;
         if let Some(mut segment) = maintenance.unread.pop() {
             segment.before =
                 rows.first().map_or(Seq(segment.before.0.saturating_sub(MAX_SCAN_POSITIONS)), |row| row.seq);

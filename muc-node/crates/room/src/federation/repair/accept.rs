@@ -1,4 +1,4 @@
-//! Checks the entries that a source supplies, and logs them.
+//! Logs the entries of a source that the room admits, and applies the removals that it has lost.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,40 +6,30 @@ use std::time::Duration;
 use jid::{BareJid, Jid, ResourcePart};
 use serde_bytes::ByteBuf;
 use warren_federation::archive::{Archived, MAX_ID_BYTES, Range, State, key_of};
-use warren_federation::ids::{may_be_issued_by, short_form};
-use warren_federation::sharing::copy;
-use warren_federation::{CopyKind, Privileges, Record, origin_time};
+use warren_federation::{Record, Refusal, origin_time};
 use warren_model::archive_order::Run;
 use warren_model::fault::injected;
-use warren_model::{LogKind, LogRow, RemoteModeration, Role, Row, Seq, UnixMs};
+use warren_model::{LogKind, LogRow, RemoteModeration, Row, Seq, UnixMs};
 use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Content, El, ns};
 
-use super::{Pull, Recovery, Session};
-use crate::feature::blocking::blocks;
+use super::{Pull, Repair, Session};
 use crate::feature::{
     MAX_REASON_CHARS, Moderation, message, moderation_notice, retract, sanitize_message, subject_only,
 };
+use crate::federation::admission::{self, Candidate, Kind, Route};
+use crate::federation::attachments::{FileSource, attach_files};
 use crate::federation::presence;
-use crate::federation::sequence::FileSource;
 use crate::mention;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, Entry};
 
 /// An older entry is added to the archive without being shown.
 const MAX_LATE_AGE: Duration = Duration::from_hours(24);
+const MAY_PREDATE_SHARING: &str = "some of its messages may be from before the room was shared with all sites, and were \
+    left out; upgrade that site and recover again, or give them to all sites with `recover --release` and its name";
 
-/// Why an entry is not logged.
-enum Omission {
-    /// The room would not have kept it.
-    Unwanted,
-    Untrusted,
-    /// Its author is banned or not a member, or its site may not speak for that user.
-    Forbidden,
-    Invalid,
-}
-
-impl Recovery<'_> {
+impl Repair<'_> {
     /// Logs a page in one transaction.
     pub(super) fn accept_archive_page(
         &mut self,
@@ -58,12 +48,16 @@ impl Recovery<'_> {
                 }
                 continue;
             }
-            let ledger = self.room.peer_features.recoveries.audits.ledger(source);
+            let ledger = self.room.peer_features.repairs.audits.ledger(source);
             if !pull.is_called() && ledger.is_some_and(|ledger| ledger.refusals.covers((entry.time, key))) {
                 continue;
             }
-            let is_trusted = self.is_trusted_source(source) || entry.time < pull.trusted_before(self.now.wall);
-            match self.admit_archived(source, is_trusted, &mut entry) {
+            if self.has_alias_of(&entry)
+                || injected(self.room.hooks.faults().own_messages_not_recovered) && entry.by == *self.room.info.jid()
+            {
+                continue;
+            }
+            match self.admit_archived(source, pull, &mut entry) {
                 Ok(content) => {
                     pull.allowance.count_entry(entry.xml.len());
                     let is_late = self.is_late(source, &entry);
@@ -85,23 +79,7 @@ impl Recovery<'_> {
                         }
                     }
                 }
-                // The room has lost nothing since that time, so it would have refused the message by any route.
-                Err(Omission::Forbidden) if !pull.is_called() && self.is_intact_at(source, entry.time) => {
-                    self.store_refusal(source, (entry.time, key));
-                }
-                Err(Omission::Untrusted | Omission::Forbidden)
-                    if !pull.is_called() && self.may_belong_to_deleted_copy(source, &entry) =>
-                {
-                    self.store_refusal(source, (entry.time, key));
-                }
-                Err(Omission::Untrusted | Omission::Forbidden) if entry.state == State::Intact => {
-                    self.count_missing(pull, session, key);
-                }
-                Err(Omission::Invalid) if pull.is_called() => {
-                    pull.fail("some of its messages are malformed, or too large for this site");
-                }
-                Err(Omission::Invalid) => self.count_missing(pull, session, key),
-                Err(Omission::Unwanted | Omission::Untrusted | Omission::Forbidden) => {}
+                Err(reason) => self.handle_refused_entry(source, pull, session, &entry, reason),
             }
         }
         if self.room.log.head() == head {
@@ -133,116 +111,120 @@ impl Recovery<'_> {
             && entry.by != *self.room.info.jid()
             && entry.time >= self.now.wall.minus(MAX_LATE_AGE)
             && self.is_intact_at(source, entry.time)
+            && self.room.federation.seen.find(&entry.id, Some(&entry.by)).is_none()
     }
 
-    /// A withdrawal deletes the copy for an invitation. The next copy has not lost what its users wrote there.
-    fn may_belong_to_deleted_copy(&self, source: &BareJid, entry: &Archived) -> bool {
-        let info = &self.room.info;
-        copy::kind_at(info.jid(), info.site()) == CopyKind::Invited
-            && !self.is_intact_at(source, entry.time)
-            && info.keys().decode(&entry.id).is_none()
+    /// Whether the log has the entry under an id that another room has issued.
+    fn has_alias_of(&self, entry: &Archived) -> bool {
+        let authored = entry.client_id.as_deref().zip(entry.author.as_ref());
+        authored.is_some_and(|(id, author)| self.archive_index().has_alias(entry.time, &entry.by, id, author))
+    }
+
+    fn handle_refused_entry(
+        &mut self,
+        source: &BareJid,
+        pull: &mut Pull,
+        session: &mut Session,
+        entry: &Archived,
+        reason: Refusal,
+    ) {
+        admission::report(&mut self.room.outbox, source, reason);
+        let key = key_of(&entry.id, &entry.by);
+        match reason {
+            // The room has lost nothing since that time, so it would have refused the message by any route.
+            Refusal::NotVouched | Refusal::NotAdmitted
+                if !pull.is_called() && self.is_intact_at(source, entry.time) =>
+            {
+                self.store_refusal(source, (entry.time, key));
+            }
+            Refusal::NotVouched | Refusal::NotAdmitted | Refusal::WrongRoute | Refusal::NoVoice
+                if entry.state == State::Intact =>
+            {
+                self.count_missing(pull, session, key);
+            }
+            Refusal::Malformed if pull.is_called() => {
+                pull.fail("some of its messages are malformed, or too large for this site");
+            }
+            Refusal::Malformed => self.count_missing(pull, session, key),
+            Refusal::Unshared => pull.fail(MAY_PREDATE_SHARING),
+            _ => {}
+        }
     }
 
     /// Whether `time` follows this room's latest loss.
     fn is_intact_at(&self, source: &BareJid, time: UnixMs) -> bool {
-        self.room.peer_features.recoveries.audits.intact_since(source).is_some_and(|since| time >= since)
+        self.room.peer_features.repairs.audits.intact_since(source).is_some_and(|since| time >= since)
     }
 
-    /// Returns the content to log. Applies the removals that this room knows of, and the source does not.
-    fn admit_archived(&self, source: &BareJid, is_trusted: bool, entry: &mut Archived) -> Result<Content, Omission> {
-        let info = &self.room.info;
-        let index = self.archive_index();
-        let authored = entry.client_id.as_deref().zip(entry.author.as_ref());
-        // Retention spares the current subject.
-        let is_newest_subject = entry.subject && self.room.log.subject().is_none_or(|it| it.row.sent_at < entry.time);
-        let is_blocked = |author: &Jid| self.room.affiliations.iter().any(|member| blocks(info, &member.jid, author));
-        if entry.time < self.recoverable_since() && !is_newest_subject
-            || injected(self.room.hooks.faults().own_messages_not_recovered) && entry.by == *info.jid()
-            || authored.is_some_and(|(id, author)| index.has_alias(entry.time, &entry.by, id, author))
-            || self.room.federation.conversation.is_some()
-                && (entry.subject || entry.author.as_ref().is_some_and(is_blocked))
-        {
-            return Err(Omission::Unwanted);
+    /// Returns the content to log. An entry that this room knows to be removed or erased becomes a tombstone.
+    fn admit_archived(&mut self, source: &BareJid, pull: &Pull, entry: &mut Archived) -> Result<Content, Refusal> {
+        let bounds = self.bounds_for(source, pull, entry);
+        let parsed = self.parse_archived(entry)?;
+        let is_notice = entry.state == State::Intact && entry.nick.is_empty() && !entry.subject;
+        let moderation = is_notice.then(|| Moderation::parse(&parsed).ok_or(Refusal::Malformed)).transpose()?;
+        let mut candidate = Candidate {
+            peer: source,
+            route: Route::Comparison(bounds),
+            kind: match &moderation {
+                Some(moderation) => Kind::Moderation(moderation),
+                None if entry.state != State::Intact => Kind::Tombstone,
+                None if entry.subject => Kind::Subject,
+                None => Kind::Message,
+            },
+            stanza_id: Some((&entry.by, &entry.id)),
+            client_id: entry.client_id.as_deref(),
+            author: entry.author.as_ref(),
+            sent_at: entry.time,
+            content: &parsed,
+        };
+        match admission::admit(self.room, &candidate) {
+            Err(reason @ (Refusal::Erased | Refusal::Removed)) => {
+                candidate.kind = Kind::Tombstone;
+                candidate.author = candidate.author.filter(|_| reason == Refusal::Removed);
+                admission::admit(self.room, &candidate)?;
+                admission::report(&mut self.room.outbox, source, reason);
+                entry.state = if reason == Refusal::Erased { State::Erased } else { State::Removed };
+            }
+            verdict => verdict?,
         }
-        // The stored form of a stanza can be longer than the one that was received.
-        let max_bytes = usize::try_from(info.site().limits.max_stanza_bytes).unwrap_or(usize::MAX).saturating_mul(2);
-        if !entry.is_well_formed(max_bytes) {
-            return Err(Omission::Invalid);
-        }
-        let content = Content::parse(&entry.xml).map_err(|_| Omission::Invalid)?;
-        if !is_trusted {
-            self.check_untrusted(source, entry)?;
-        } else if entry.by == *info.jid()
-            && let Some(nick) = presence::without_alias(&entry.nick, info.jid().domain().as_str())
-            && !crate::notice::is_reserved_nick(info, nick)
-        {
-            entry.nick = nick.into();
-        }
-        let author = entry.author.as_ref();
-        let is_erased = author.is_some_and(|it| self.room.peer_features.erasures.covers(&it.to_bare(), entry.time));
-        let origin_id = retract::origin_id(&content);
-        let client_ids = [entry.client_id.as_deref(), origin_id.as_deref()];
-        let message = retract::Arrival { stanza_id: &entry.id, client_ids, author, sent_at: entry.time };
-        if is_erased {
-            entry.state = State::Erased;
-        } else if (index.has_retraction_of(&entry.id, author) || retract::is_already_removed(self.room, &message))
-            && !entry.nick.is_empty()
-            || author.is_some_and(|author| retract::corrects_removed_message(self.room, author, &content))
-        {
-            entry.state = entry.state.max(State::Removed);
-        }
+        self.localise_nick(source, bounds.is_trusted, entry);
         entry.time = origin_time(self.now, Some(entry.time), None);
         if entry.state != State::Intact {
             return Ok(Content::empty());
         }
-        if entry.nick.is_empty() && !entry.subject {
+        if let Some(moderation) = moderation {
             entry.author = None;
-            return self.admit_archived_moderation(source, entry, &content);
+            return Ok(local_notice(self.room.info.jid(), &moderation));
         }
         let content =
-            message::disambiguate(&sanitize_message(&content)).filter(|it| !matches!(it.ns, ns::MUC | ns::MUC_USER));
-        if subject_only(&content) == entry.subject { Ok(content) } else { Err(Omission::Invalid) }
+            message::disambiguate(&sanitize_message(&parsed)).filter(|it| !matches!(it.ns, ns::MUC | ns::MUC_USER));
+        if subject_only(&content) == entry.subject { Ok(content) } else { Err(Refusal::Malformed) }
     }
 
-    /// Applies the rules for a message that arrives through a peering.
-    fn check_untrusted(&self, source: &BareJid, entry: &mut Archived) -> Result<(), Omission> {
-        let author = entry.author.as_ref();
-        let privileges =
-            presence::remote_privileges(self.room.view(), source, author.unwrap_or(source), Privileges::default());
-        let is_speech = entry.state == State::Intact && (entry.subject || !entry.nick.is_empty());
-        if !self.topology().source_speaks_for(source, &entry.by, None) {
-            return Err(Omission::Untrusted);
+    fn parse_archived(&self, entry: &Archived) -> Result<Content, Refusal> {
+        // The stored form of a stanza can be longer than the one that was received.
+        let max_bytes = usize::try_from(self.room.info.site().limits.max_stanza_bytes).unwrap_or(usize::MAX);
+        if !entry.is_well_formed(max_bytes.saturating_mul(2)) {
+            return Err(Refusal::Malformed);
         }
-        if author.is_some_and(|author| !self.policy().may_vouch(source, author)) {
-            return Err(Omission::Forbidden);
-        }
-        if is_speech && privileges.map_err(|_| Omission::Forbidden)?.role < Role::Participant {
-            return Err(Omission::Untrusted);
-        }
-        let is_holder =
-            self.room.occupants.get(&entry.nick).is_some_and(|it| Some(it.bare()) == author.map(Jid::to_bare));
-        if !is_holder && let Ok(nick) = ResourcePart::new(&entry.nick).map(std::borrow::Cow::into_owned) {
-            entry.nick = Box::from(&*presence::local_nick_for(self.room.view(), source, author, &nick));
-        }
-        Ok(())
+        Content::parse(&entry.xml).map_err(|_| Refusal::Malformed)
     }
 
-    fn admit_archived_moderation(
-        &self,
-        source: &BareJid,
-        entry: &Archived,
-        content: &Content,
-    ) -> Result<Content, Omission> {
-        let moderation = Moderation::parse(content).ok_or(Omission::Invalid)?;
+    /// A source without special trust cannot choose the nickname of another occupant.
+    fn localise_nick(&self, source: &BareJid, is_trusted: bool, entry: &mut Archived) {
         let info = &self.room.info;
-        if entry.by != *info.jid() && info.remote_policy(source).moderation == RemoteModeration::Ignore {
-            return Err(Omission::Unwanted);
-        }
-        let is_own_message = short_form(&moderation.id).is_some() && may_be_issued_by(&moderation.id, source);
-        if is_own_message || self.is_trusted_source(source) || self.topology().is_relaying_source(source) {
-            Ok(local_notice(info.jid(), &moderation))
-        } else {
-            Err(Omission::Untrusted)
+        let author = entry.author.as_ref();
+        if is_trusted {
+            if entry.by == *info.jid()
+                && let Some(nick) = presence::without_alias(&entry.nick, info.jid().domain().as_str())
+                && !crate::notice::is_reserved_nick(info, nick)
+            {
+                entry.nick = nick.into();
+            }
+        } else if self.room.occupants.get(&entry.nick).is_none_or(|it| Some(it.bare()) != author.map(Jid::to_bare))
+            && let Ok(nick) = ResourcePart::new(&entry.nick).map(std::borrow::Cow::into_owned)
+        {
+            entry.nick = Box::from(&*presence::local_nick_for(self.room.view(), source, author, &nick));
         }
     }
 
@@ -297,8 +279,8 @@ impl Recovery<'_> {
         }
         self.room.peer_features.status.on_logged(&logged);
         if has_files && !injected(self.room.hooks.faults().files_not_recovered) {
-            self.room.files().grant_for_recovery(source, logged.row.seq);
-            self.room.sequence().attach_files(&logged, content, &file_source);
+            self.room.files().exchange_for_repair(source);
+            attach_files(self.room, &logged, content, &file_source);
         }
         let target = retract::target(content).and_then(|id| self.archive_index().get(key_of(&id, &entry.by)));
         if entry.state == State::Removed {
@@ -316,7 +298,7 @@ impl Recovery<'_> {
     /// Shows a new entry before all that are newer.
     fn place_recovered(&mut self, logged: &DecodedRow) {
         let LogRow { seq, sent_at, .. } = logged.row;
-        let index = &self.room.peer_features.recoveries.index;
+        let index = &self.room.peer_features.repairs.index;
         let after = Seq(index.first_newer(sent_at).unwrap_or(seq).0 - 1);
         let first_later = |run: &Run| {
             let later = index.range(Range::of_times(UnixMs(sent_at.0 + 1), run.last_at));

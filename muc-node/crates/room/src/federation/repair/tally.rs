@@ -6,7 +6,8 @@ use warren_model::query::MAX_SCAN_POSITIONS;
 use warren_model::{LogKind, LogRow, Seq};
 
 use super::index::{PAGE_ROWS, summarise};
-use super::{Purpose, Recovery};
+use super::{Purpose, Repair};
+use crate::feature::retract;
 use crate::state::DecodedRow;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +27,8 @@ pub(super) struct Scan {
     expected: Option<Tally>,
     /// The position of the last counted message that is not newer than all expected ones.
     matched_through: Seq,
+    /// The peer does not get a retraction or a moderation, but may have its target.
+    pub omits_removal: bool,
 }
 
 impl Scan {
@@ -43,10 +46,17 @@ impl Scan {
     }
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     pub(super) fn new_scan(&self, after: Seq) -> Scan {
         let after = after.max(self.room.federation.lineage.audit_start().after);
-        Scan { after, through: self.room.log.head(), tally: Tally::default(), expected: None, matched_through: after }
+        Scan {
+            after,
+            through: self.room.log.head(),
+            tally: Tally::default(),
+            expected: None,
+            matched_through: after,
+            omits_removal: false,
+        }
     }
 
     /// Returns false if the scan is complete.
@@ -67,10 +77,11 @@ impl Recovery<'_> {
         for logged in messages.filter_map(DecodedRow::decode) {
             let Some((point, item)) = summarise(&logged, &self.room.info) else { continue };
             let is_counted = match side {
-                Side::Sent => readable.covers(point, &item),
+                Side::Sent => readable.permit(point, &item).is_some(),
                 Side::Received => !item.is_recovered,
             };
             if !is_counted {
+                scan.omits_removal |= side == Side::Sent && retract::target_of_row(&logged).is_some();
                 continue;
             }
             scan.tally.add(point);

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use warren_federation::archive::{Index, Item, Phase, Point, State, authored, key_of, site_hash};
 use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{ArchiveRef, LogKind, Query, QueryResult, Seq, UnixMs};
+use warren_model::{LogKind, Query, QueryResult, Seq};
 use warren_xmpp::{Content, ns};
 
-use super::{Purpose, Recovery};
+use super::{Purpose, Repair};
 use crate::feature::retract;
+use crate::federation::access::time_on_hub;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, RoomInfo};
 
@@ -50,6 +51,7 @@ pub(super) fn summarise(logged: &DecodedRow, info: &RoomInfo) -> Option<(Point, 
         kind: row.kind,
         site: site_hash(by),
         alias: authored(message.id.as_deref().unwrap_or_default(), row.jid.as_ref()),
+        written_at: time_on_hub(logged, info),
         is_from_upstream: logged.author_peer(info.jid()).is_some_and(|it| info.policy().is_uplink_candidate(it)),
         is_recovered: message.recovered,
     };
@@ -60,24 +62,27 @@ fn add_to_index(index: &mut Index, logged: &DecodedRow, info: &RoomInfo) {
     match summarise(logged, info) {
         Some(((_, key), item)) => index.add(&logged.row, key, item, retract::target_of_row(logged).as_deref()),
         None if matches!(logged.payload, Payload::Message(_)) => index.add_notice(&logged.row),
+        // The room has emptied an expired message.
+        None if matches!(logged.row.kind, LogKind::Message | LogKind::Subject) => {
+            index.omitted_through = index.omitted_through.max(logged.row.sent_at);
+        }
         None => {}
     }
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     pub(super) fn archive_index(&self) -> &Index {
-        &self.room.peer_features.recoveries.index
+        &self.room.peer_features.repairs.index
     }
 
     /// Returns true if the index is complete and current. Otherwise starts to build it.
     pub(super) fn prepare_index(&mut self) -> bool {
-        let index = &mut self.room.peer_features.recoveries.index;
+        let index = &mut self.room.peer_features.repairs.index;
         index.used_at = self.now.mono;
         if index.phase == Phase::Absent {
             index.phase = Phase::Scanning { after: Seq(0), through: self.room.log.head() };
             self.room.log.start_journal();
-            let query = Query::Find { room: self.room.info.id(), refs: vec![ArchiveRef::Since(UnixMs(0))] };
-            self.read_for_recovery(Purpose::Index, query);
+            self.read_for_repair(Purpose::Index, Query::Trimmed { room: self.room.info.id() });
         }
         self.maintain_index();
         self.archive_index().phase == Phase::Ready
@@ -85,46 +90,54 @@ impl Recovery<'_> {
 
     /// Applies the changes of the log, or frees an index that is no longer used.
     pub(super) fn maintain_index(&mut self) {
-        let recoveries = &mut self.room.peer_features.recoveries;
-        if recoveries.index.phase != Phase::Ready {
+        let repairs = &mut self.room.peer_features.repairs;
+        if repairs.index.phase != Phase::Ready {
             return;
         }
-        let expiry = recoveries.index.used_at + IDLE_TIME;
+        let expiry = repairs.index.used_at + IDLE_TIME;
         if expiry <= self.now.mono {
-            recoveries.index = Index::default();
+            repairs.index = Index::default();
             return self.room.log.stop_journal();
         }
-        recoveries.wake_at(expiry);
+        repairs.wake_at(expiry);
         for logged in self.room.log.take_journal() {
-            add_to_index(&mut recoveries.index, &logged, &self.room.info);
+            add_to_index(&mut repairs.index, &logged, &self.room.info);
         }
     }
 
     pub(super) fn on_index_read(&mut self, answer: QueryResult) {
-        let index = &mut self.room.peer_features.recoveries.index;
-        let Phase::Scanning { mut after, through } = index.phase else { return };
-        match answer {
-            QueryResult::Positions(found) => {
-                index.low = found.first().copied().flatten().unwrap_or_default();
-                after = Seq(index.low.0.saturating_sub(1));
+        let repairs = &mut self.room.peer_features.repairs;
+        let index = &mut repairs.index;
+        let (after, through) = match (index.phase, answer) {
+            (Phase::Scanning { through, .. }, QueryResult::Trimmed(trimmed)) => {
+                index.low = trimmed.low;
+                (Seq(trimmed.low.0.saturating_sub(1)), through)
             }
-            QueryResult::Log(rows) => {
-                after = rows.last().map_or(Seq(after.0 + MAX_SCAN_POSITIONS), |row| row.seq);
+            (Phase::Scanning { after, through }, QueryResult::Log(rows)) => {
+                let after = rows.last().map_or(Seq(after.0 + MAX_SCAN_POSITIONS), |row| row.seq);
                 for logged in rows.into_iter().filter_map(DecodedRow::decode) {
-                    index.count_scanned(&logged.row);
                     add_to_index(index, &logged, &self.room.info);
                 }
+                (after, through)
             }
-            _ => {}
-        }
+            // This covers what retention has deleted during the scan. What it deletes later stays in the index.
+            (Phase::Scanned, QueryResult::Trimmed(trimmed)) => {
+                repairs.deletions.trimmed = trimmed;
+                index.phase = Phase::Ready;
+                // Retention spares the subject.
+                if let Some(subject) = self.room.log.subject().filter(|subject| subject.row.seq < trimmed.low) {
+                    add_to_index(index, subject, &self.room.info);
+                }
+                return;
+            }
+            _ => return,
+        };
         if after < through {
             index.phase = Phase::Scanning { after, through };
-            return self.read_archive(Purpose::Index, after.next(), through, PAGE_ROWS);
-        }
-        index.phase = Phase::Ready;
-        // Retention spares the subject.
-        if let Some(subject) = self.room.log.subject().filter(|subject| subject.row.seq < index.low) {
-            add_to_index(index, subject, &self.room.info);
+            self.read_archive(Purpose::Index, after.next(), through, PAGE_ROWS);
+        } else {
+            index.phase = Phase::Scanned;
+            self.read_for_repair(Purpose::Index, Query::Trimmed { room: self.room.info.id() });
         }
     }
 }

@@ -6,7 +6,7 @@ use jid::BareJid;
 use warren_federation::archive::{Key, key_of};
 use warren_model::{Epoch, RecordRow, Row, Seq};
 
-use super::Recovery;
+use super::Repair;
 use crate::state::Outbox;
 
 /// The keys of the records. They must never change.
@@ -94,7 +94,7 @@ fn save_record(key: &str, value: &impl serde::Serialize, outbox: &mut Outbox) {
     outbox.persist(Row::Record(RecordRow { key: key.into(), body }));
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     /// Whether a message that arrives through a peering is already in the log as a recovered one.
     pub(in crate::federation) fn has_recovered(&self, id: &str, by: &BareJid) -> bool {
         let blocks = &self.room.federation.recovered.blocks;

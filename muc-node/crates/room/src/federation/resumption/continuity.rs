@@ -13,7 +13,8 @@ use serde::{Deserialize, Serialize};
 use warren_federation::{Gap, GapCause, GapDirection, Record, Resumed};
 use warren_model::{RecordRow, UnixMs};
 
-use super::{Located, Positions, Repair, RepairSender};
+use super::{Positions, Resumption, ResumptionSender};
+use crate::federation::lineage::Located;
 use crate::federation::{FederationState, Topology};
 use crate::payload::Payload;
 use crate::state::DecodedRow;
@@ -83,7 +84,7 @@ impl Topology<'_> {
     }
 }
 
-impl Repair<'_> {
+impl Resumption<'_> {
     /// The value of `behind` in a join. `None` if the room has never followed an upstream room.
     pub(in crate::federation) fn time_behind(&self) -> Option<Duration> {
         Some(self.now.wall.since(self.complete_until()?))
@@ -121,7 +122,7 @@ impl Repair<'_> {
         if self.room.federation.peering(peer).is_some_and(|peering| peering.has_lost_its_data(resumed.session)) {
             // A hub that recovers from its standby gets back what the other sites have.
             let is_recovered = self.room.info.shares().follows_recovered_hub() && self.policy().is_in_standby_fleet();
-            if !is_recovered {
+            if !is_recovered && !resumed.follows_destruction {
                 self.handle_missing(peer, Some(self.possible_gap(GapCause::Rebuilt)));
             }
         } else if resumed.p.is_none() && resumed.is_complete != Some(true) {
@@ -174,7 +175,7 @@ impl Repair<'_> {
             lineage.on_append(&room.info, &room.log, &mut room.outbox);
             room.outbox.push(crate::Effect::LossDetected);
             self.record_gap(peer, GapDirection::Inbound, Gap { cause: GapCause::Restored, ..Gap::default() });
-            self.room.recovery().audit_after_restore();
+            self.room.repair().audit_after_restore();
         }
     }
 
@@ -184,7 +185,7 @@ impl Repair<'_> {
     }
 }
 
-impl RepairSender<'_> {
+impl ResumptionSender<'_> {
     /// Called when the whole response of the upstream room `peer` has arrived.
     pub(in crate::federation) fn on_caught_up(&mut self, peer: &BareJid) {
         let has_history = self.room.federation.seen.last_arrival(self.room.info.jid()).is_some();

@@ -10,7 +10,7 @@ use warren_federation::{Fmuc, Gap, GapCause, Missed, wire};
 use warren_model::Direction;
 use warren_xmpp::{Content, ns};
 
-use crate::federation::repair::{Repair, RepairSender};
+use crate::federation::resumption::{Resumption, ResumptionSender};
 use crate::notice::{self, NoticeKind};
 use crate::payload::{Message, Payload};
 use crate::state::DecodedRow;
@@ -21,7 +21,7 @@ pub(in crate::federation) fn has_report(logged: &DecodedRow) -> bool {
     logged.row.nick.is_empty() && Content::parse(&message.content).is_ok_and(|it| it.has("missed", ns::WARREN_FMUC))
 }
 
-impl Repair<'_> {
+impl Resumption<'_> {
     /// Posts a notice about a gap that this room has learned of in its peering with `source`, and reports the gap to
     /// the other peers.
     pub(super) fn post_and_relay(&mut self, source: &BareJid, text: notice::Wording, missed: &Missed) {
@@ -75,7 +75,7 @@ impl Repair<'_> {
     }
 }
 
-impl RepairSender<'_> {
+impl ResumptionSender<'_> {
     /// Sends the report in a notice, if there is one and it concerns `peer`.
     pub(in crate::federation) fn send_gap_report(&mut self, peer: &BareJid, logged: &DecodedRow, notice: &Message) {
         let Some(peering) = self.room.federation.peering(peer).filter(|peering| peering.extensions.gaps) else {

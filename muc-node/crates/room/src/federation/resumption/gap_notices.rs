@@ -15,14 +15,14 @@ use warren_federation::{Fmuc, Gap, GapCause, GapDirection, Missed, PeeringEvent,
 use warren_model::{PeeringState, Seq, UnixMs};
 use warren_xmpp::{El, ns};
 
-use super::{Repair, RepairSender};
+use super::{Resumption, ResumptionSender};
 use crate::federation::Peering;
 use crate::io::Effect;
 use crate::notice::{self, NoticeKind};
 
 pub(in crate::federation) use relay::has_report;
 
-impl Repair<'_> {
+impl Resumption<'_> {
     /// Handles the peer's report that it has to skip deleted messages.
     pub(in crate::federation) fn handle_truncated(&mut self, peer: &BareJid, fmuc: &Fmuc) {
         if fmuc.id.is_none() || self.accept_report(peer, fmuc) {
@@ -95,7 +95,7 @@ impl Repair<'_> {
     }
 }
 
-impl RepairSender<'_> {
+impl ResumptionSender<'_> {
     /// Reports that the catch-up to `peer` has to skip deleted messages after the position `after`. For a Warren peer,
     /// the report includes the element that XEP-0311 6.2 defines for clients, which is all that earlier releases
     /// understand.

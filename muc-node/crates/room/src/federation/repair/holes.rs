@@ -1,21 +1,23 @@
 //! Finds entries that have vanished from the store, such as through a damaged disk or a mistaken `DELETE`. A check
 //! covers only new messages, and would not notice that.
 //!
-//! Log positions are consecutive, and retention deletes only from the start. Any other absent position is a *hole*.
+//! Log positions are consecutive, and retention deletes only from the start. Any other position that is absent or
+//! unreadable is a *hole*. The scan also has the files checked for lost data.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use warren_federation::Record;
-use warren_model::query::RowSize;
-use warren_model::{Query, RecordRow, Seq, UnixMs};
+use warren_model::query::Trimmed;
+use warren_model::{LogRow, Query, RecordRow, Seq, UnixMs};
 
-use super::{Purpose, Recovery};
+use super::index::PAGE_ROWS;
+use super::{Purpose, Repair};
+use crate::payload::Payload;
 
 const MIN_INTERVAL: Duration = Duration::from_hours(6 * 24);
 /// Each room adds its own part of this time, so that the rooms of a site do not all scan at once.
 const SPREAD: Duration = Duration::from_hours(23);
-const PAGE_ROWS: usize = 4096;
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Holes {
@@ -28,7 +30,8 @@ pub(super) struct Holes {
 
 #[derive(Debug)]
 struct Scan {
-    /// The last position that the scan has found.
+    /// The first and the last position that the scan has found.
+    first: Option<Seq>,
     last: Option<Seq>,
     through: Seq,
     digest: u64,
@@ -49,19 +52,26 @@ impl Holes {
 }
 
 impl Scan {
-    /// Records that `next` is the first position after the last one found. The read omits the current subject.
+    /// Records that `next` is the first readable position after the last one found.
     fn reach(&mut self, next: Seq, subject: Option<Seq>) {
-        let Some(last) = self.last.replace(next) else { return };
+        self.first.get_or_insert(next);
+        if let Some(last) = self.last.replace(next) {
+            self.add_holes(last, next, subject);
+        }
+    }
+
+    /// Adds the positions between `last` and `next`. The scan omits the current subject, which outlasts its neighbours.
+    fn add_holes(&mut self, last: Seq, next: Seq, subject: Option<Seq>) {
         let absent = next.0.saturating_sub(last.0 + 1) - u64::from(subject.is_some_and(|it| last < it && it < next));
         self.digest = self.digest.wrapping_add(absent.wrapping_mul(next.0));
     }
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     pub(super) fn scan_for_holes_if_due(&mut self) {
         let offset = self.room.info.instance().0 % u128::from(SPREAD.as_secs());
         let interval = MIN_INTERVAL + Duration::from_secs(u64::try_from(offset).unwrap_or_default());
-        let audits = &mut self.room.peer_features.recoveries.audits;
+        let audits = &mut self.room.peer_features.repairs.audits;
         // A clock that was ahead must not postpone the scan.
         if audits.holes.scanned_at.is_none_or(|at| at.since(self.now.wall) > interval) {
             audits.holes.scanned_at = Some(self.now.wall);
@@ -76,30 +86,40 @@ impl Recovery<'_> {
     }
 
     pub(super) fn scan_for_holes(&mut self) {
-        let holes = &mut self.room.peer_features.recoveries.audits.holes;
+        let holes = &mut self.room.peer_features.repairs.audits.holes;
         if holes.scan.is_none() {
-            holes.scan = Some(Scan { last: None, through: self.room.log.head(), digest: 0 });
+            holes.scan = Some(Scan { first: None, last: None, through: self.room.log.head(), digest: 0 });
             self.read_positions(Seq(0));
+            self.room.files().verify_files();
         }
     }
 
     fn read_positions(&mut self, after: Seq) {
-        self.read_for_recovery(Purpose::Holes, Query::RowSizes { room: self.room.info.id(), after, max: PAGE_ROWS });
+        self.read_for_repair(Purpose::Holes, Query::Page { room: self.room.info.id(), after, max: PAGE_ROWS });
     }
 
-    pub(super) fn on_positions_read(&mut self, rows: &[RowSize]) {
-        let audits = &mut self.room.peer_features.recoveries.audits;
-        let Some(mut scan) = audits.holes.scan.take() else { return };
+    pub(super) fn on_positions_read(&mut self, rows: &[LogRow]) {
+        let Some(scan) = &mut self.room.peer_features.repairs.audits.holes.scan else { return };
         let subject = self.room.log.subject().map(|subject| subject.row.seq);
         let through = scan.through;
-        for row in rows.iter().filter(|row| row.seq <= through) {
+        let covered = rows.iter().filter(|row| row.seq <= through && Some(row.seq) != subject);
+        for row in covered.filter(|row| Payload::decode(&row.payload).is_some()) {
             scan.reach(row.seq, subject);
         }
-        if let Some(last) = rows.last().filter(|last| last.seq < through) {
-            audits.holes.scan = Some(scan);
-            return self.read_positions(last.seq);
+        match rows.last().filter(|last| last.seq < through) {
+            Some(last) => self.read_positions(last.seq),
+            None => self.read_for_repair(Purpose::Holes, Query::Trimmed { room: self.room.info.id() }),
         }
-        scan.reach(through.next(), subject);
+    }
+
+    pub(super) fn finish_scan_for_holes(&mut self, trimmed: Trimmed) {
+        let repairs = &mut self.room.peer_features.repairs;
+        repairs.deletions.trimmed = trimmed;
+        let audits = &mut repairs.audits;
+        let Some(mut scan) = audits.holes.scan.take() else { return };
+        let subject = self.room.log.subject().map(|subject| subject.row.seq);
+        scan.reach(scan.through.next(), subject);
+        scan.add_holes(Seq(trimmed.low.0.saturating_sub(1)), scan.first.unwrap_or_default(), subject);
         let has_new_holes = std::mem::replace(&mut audits.holes.digest, scan.digest) != scan.digest && scan.digest != 0;
         audits.holes.scanned_at = Some(self.now.wall);
         audits.holes.save(self.room.info.jid(), &mut self.room.outbox);

@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::archive::{Check, CheckId, Key, Ledger, Point, Range, Signal};
-use warren_federation::sharing::copy;
-use warren_federation::{ArchiveStatus, CopyKind, PeeringEvent, Record};
+use warren_federation::{ArchiveStatus, PeeringEvent, Record};
 use warren_model::backoff::Backoff;
 use warren_model::{LogRow, PeeringState, RecordRow, Seq, UnixMs};
 
 use super::holes::Holes;
 use super::tally::{Scan, Side};
-use super::{Pull, Recoveries, Recovery, Session};
+use super::{Pull, Repair, Repairs, Session};
 use crate::command::Impact;
 use crate::federation::{FederationState, Peering, SyncStart};
 use crate::io::Effect;
@@ -42,6 +41,8 @@ struct Audit {
     started_at: Option<Duration>,
     /// The administrator has asked for the next check, so it also asks for the peer's.
     is_mutual: bool,
+    /// See [`ArchiveStatus::is_skipped`].
+    is_skipped: bool,
     follows_sync: bool,
     outgoing: Outgoing,
     incoming: Incoming,
@@ -120,10 +121,16 @@ fn is_audited(peering: &Peering) -> bool {
     peering.extensions.audit.is_some() && matches!(peering.state(), PeeringState::Syncing | PeeringState::Up)
 }
 
-impl Recoveries {
+impl Repairs {
     /// The value of the attribute `audit` in a join of `peer`, or in the response to its join.
     pub(in crate::federation) fn received_check(&self, peer: &BareJid) -> CheckId {
         self.audits.ledger(peer).map_or(0, Ledger::received_id)
+    }
+
+    /// The time of the oldest message that an audit may fetch from `source`.
+    pub(super) fn audited_since(&self, state: &FederationState, source: &BareJid) -> UnixMs {
+        let joined = self.audits.ledger(source).and_then(|ledger| ledger.since);
+        state.lineage.audit_start().time.max(joined.unwrap_or_default())
     }
 
     pub(in crate::federation) fn archive_status(&self, state: &FederationState, peer: &BareJid) -> ArchiveStatus {
@@ -144,6 +151,8 @@ impl Recoveries {
             is_audited: state.peering(peer).is_some_and(|peering| peering.extensions.audit.is_some()),
             is_running: status.is_running || is_checking || audit.is_mutual || self.audits.holes.is_scanning(),
             equal_at: audit.ledger.equal_at,
+            since: self.audited_since(state, peer).max(self.deletions.kept_since()),
+            is_skipped: audit.is_skipped,
             is_peer_incomplete: audit.ledger.must_check,
             repaired: audit.repaired,
             ..status
@@ -151,9 +160,9 @@ impl Recoveries {
     }
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     fn audits(&mut self) -> &mut Audits {
-        &mut self.room.peer_features.recoveries.audits
+        &mut self.room.peer_features.repairs.audits
     }
 
     pub(in crate::federation) fn is_audited_with(&self, peer: &BareJid) -> bool {
@@ -179,16 +188,9 @@ impl Recovery<'_> {
             !room.federation.is_peer(peer)
                 && (peer.domain() == successor.domain() || !room.info.site().peers.contains_key(peer.domain().as_str()))
         };
-        for (peer, _) in room.peer_features.recoveries.audits.peers.extract_if(.., is_obsolete) {
+        for (peer, _) in room.peer_features.repairs.audits.peers.extract_if(.., is_obsolete) {
             Ledger::delete(&peer, &mut room.outbox);
         }
-    }
-
-    /// Whether a withdrawal may have deleted the room `peer`. A later room at its address has lost nothing.
-    fn may_have_been_deleted(&self, peer: &BareJid) -> bool {
-        self.room.peer_features.offers.has_copy(peer)
-            && copy::kind_at(peer, self.room.info.site()) == CopyKind::Invited
-            && !self.room.federation.lineage.past_admissions(peer).is_empty()
     }
 
     pub(in crate::federation) fn schedule_audit(&mut self, peer: &BareJid, sync: SyncStart) {
@@ -198,9 +200,6 @@ impl Recovery<'_> {
         let now = self.now;
         let intact_since = self.audits().intact_since(peer);
         self.with_audit(peer, |this, audit| {
-            if this.may_have_been_deleted(peer) {
-                audit.ledger.forget_other_session(sync.session);
-            }
             audit.ledger.intact_since = intact_since;
             audit.follows_sync = true;
             let room = &mut *this.room;
@@ -208,8 +207,7 @@ impl Recovery<'_> {
             if ledger.on_sync(sync.session, sync.extensions.audit.unwrap_or_default(), now.wall) {
                 ledger.save(peer, &mut room.outbox);
             }
-            room.federation.lineage.save_changes(&room.info, &mut room.outbox);
-            let limit = audit.started_at.filter(|_| !ledger.must_check && !ledger.must_compare);
+            let limit = audit.started_at.filter(|_| !ledger.must_check && !ledger.must_compare && !ledger.has_removals);
             audit.start_by((now.mono + DELAY_AFTER_SYNC).max(limit.map_or(now.mono, |at| at + MIN_INTERVAL)));
             // The peer may have lost the check, or the data that it describes.
             if matches!(audit.outgoing, Outgoing::Unconfirmed { .. }) {
@@ -221,13 +219,28 @@ impl Recovery<'_> {
 
     /// Records that the log has lost entries. The room compares it with each neighbour's after `delay`.
     pub(super) fn audit_after_loss(&mut self, delay: Duration) {
-        let audits = &mut self.room.peer_features.recoveries.audits;
+        let audits = &mut self.room.peer_features.repairs.audits;
         for (peer, audit) in audits.peers.iter_mut().filter(|(_, audit)| audit.ledger.intact_since.is_some()) {
             audit.ledger.on_loss(self.now.wall);
             audit.ledger.save(peer, &mut self.room.outbox);
             audit.start_by(self.now.mono + delay);
         }
         audits.review();
+    }
+
+    /// An erasure adds no entry, so no tally would reveal that a peer has restored the erased messages.
+    pub(crate) fn audit_after_erasure(&mut self) {
+        for (peer, audit) in &mut self.room.peer_features.repairs.audits.peers {
+            if !std::mem::replace(&mut audit.ledger.has_removals, true) {
+                audit.ledger.save(peer, &mut self.room.outbox);
+            }
+            // The confirmation of an earlier check must not count for this erasure.
+            if matches!(audit.outgoing, Outgoing::Unconfirmed { .. }) {
+                audit.outgoing = Outgoing::Idle;
+                audit.start_by(self.now.mono);
+            }
+        }
+        self.audits().review();
     }
 
     /// Called when a peer has named an entry that a restore has removed from the log.
@@ -250,6 +263,7 @@ impl Recovery<'_> {
                 // A slow link cannot afford an exchange for each quiet room.
                 audit.is_mutual =
                     !this.room.info.has_slow_link(peer) || audit.ledger.confirmed_through() < this.room.log.head();
+                audit.is_skipped = !audit.is_mutual;
                 audit.start_by(this.now.mono);
             });
         }
@@ -276,7 +290,7 @@ impl Recovery<'_> {
     /// Counts an entry that the source has, but may not supply. One that the room has refused from a relay, such as
     /// the standby, is not missing. A refusal from another peer may only mean that the peer could not vouch for it.
     pub(super) fn count_missing(&self, pull: &mut Pull, session: &mut Session, key: Key) {
-        let audits = self.room.peer_features.recoveries.audits.peers.iter();
+        let audits = self.room.peer_features.repairs.audits.peers.iter();
         let mut refusing = audits.filter(|(_, audit)| audit.ledger.refusals.has_key(key));
         let is_reported = pull.is_called();
         if is_reported || !refusing.any(|(peer, _)| self.topology().is_relaying_source(peer)) {
@@ -285,18 +299,12 @@ impl Recovery<'_> {
     }
 
     pub(super) fn has_refused_key(&self, source: &BareJid, key: Key) -> bool {
-        self.room.peer_features.recoveries.audits.ledger(source).is_some_and(|ledger| ledger.refusals.has_key(key))
-    }
-
-    /// The time of the oldest message that an audit may fetch from `source`.
-    pub(super) fn audited_since(&self, source: &BareJid) -> UnixMs {
-        let joined = self.room.peer_features.recoveries.audits.ledger(source).and_then(|ledger| ledger.since);
-        self.room.federation.lineage.audit_start().time.max(joined.unwrap_or_default())
+        self.room.peer_features.repairs.audits.ledger(source).is_some_and(|ledger| ledger.refusals.has_key(key))
     }
 
     /// Does the work that is due. Called after each input.
     pub(super) fn continue_audits(&mut self) {
-        let audits = &mut self.room.peer_features.recoveries.audits;
+        let audits = &mut self.room.peer_features.repairs.audits;
         if audits.due.take_if(|due| *due <= self.now.mono).is_none() {
             return;
         }
@@ -332,16 +340,17 @@ impl Recovery<'_> {
             && unacknowledged.is_none_or(|(seq, _)| seq > *through)
         {
             *repeats_at = now + backoff.advance(timers.ack_timeout * 2, INTERVAL);
-            self.send_recovery_signal(peer, &Signal::Check(*check));
+            self.send_archive_signal(peer, &Signal::Check(*check));
         }
         if let Incoming::Unanswered(id, range) = audit.incoming
             && !is_due(audit)
             && !audit.outgoing.is_unsent()
-            && !self.recoveries().pulls.get(peer).is_some_and(Pull::is_busy)
+            && !self.audits().holes.is_scanning()
+            && !self.repairs().pulls.get(peer).is_some_and(Pull::is_busy)
         {
             audit.incoming = Incoming::Idle;
             let is_complete = self.record_result(peer, audit);
-            self.send_recovery_signal(peer, &Signal::Checked(id, range, is_complete));
+            self.send_archive_signal(peer, &Signal::Checked(id, range, is_complete));
         }
         let next = match audit.outgoing {
             Outgoing::Idle => audit.starts_at,
@@ -355,7 +364,7 @@ impl Recovery<'_> {
 
     /// Stores the time if neither room is known to lack anything. Returns whether this room is complete.
     fn record_result(&mut self, peer: &BareJid, audit: &mut Audit) -> bool {
-        let pull = self.recoveries().pulls.get(peer);
+        let pull = self.repairs().pulls.get(peer);
         let is_complete =
             !audit.ledger.must_compare && pull.is_none_or(|pull| !pull.is_busy() && pull.missing.unreported() == 0);
         if is_complete && !audit.ledger.must_check {
@@ -395,7 +404,8 @@ impl Recovery<'_> {
         let is_mutual = std::mem::take(&mut audit.is_mutual);
         let ledger = &mut audit.ledger;
         audit.outgoing = Outgoing::Idle;
-        if scan.tally.count > 0 || ledger.must_check || is_mutual {
+        ledger.has_removals |= scan.omits_removal;
+        if scan.tally.count > 0 || ledger.must_check || ledger.has_removals || is_mutual {
             let check = ledger.begin_check(scan.tally, is_mutual, self.now.wall);
             audit.outgoing = Outgoing::Unconfirmed {
                 check,
@@ -424,6 +434,9 @@ impl Recovery<'_> {
                 audit.start_by(this.now.mono);
             }
             if check.id != audit.ledger.received_id() {
+                if check.mutual {
+                    this.scan_for_holes();
+                }
                 let scan = this.new_scan(audit.ledger.start_of(&check).unwrap_or(this.room.log.head()));
                 this.continue_incoming(peer, audit, check, scan.matching(check.tally));
             } else if matches!(audit.incoming, Incoming::Idle) {
@@ -439,6 +452,7 @@ impl Recovery<'_> {
             return;
         }
         audit.ledger.receive(&check, scan.end_of_match(), self.now.wall);
+        audit.ledger.must_compare |= check.removals;
         audit.ledger.save(peer, &mut self.room.outbox);
         self.compare_all_if_due(peer, audit);
         if let Some(range) = check.tally.range.filter(|_| !scan.is_match()) {

@@ -3,16 +3,18 @@
 //! A peer states what it has in three ways. `h` is the last id that it has from this room. `<seen/>` covers the
 //! messages that reached it by other routes. `behind` is the age of its newest message from upstream, and places a
 //! peer that has no usable `h`. Where these leave a doubt, the room resends, and the peer drops the duplicates.
+//! It never starts before the first entry that the peer may have, and the sync omits the later ones that it may not.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_federation::{Fmuc, Resumed};
-use warren_model::{Now, PeeringState, Seq, UnixMs};
+use warren_model::{Direction, Now, PeeringState, Seq, UnixMs};
 
-use super::{Admission, Located};
 use crate::federation::Topology;
+use crate::federation::access::Permits;
+use crate::federation::lineage::Located;
 use crate::federation::sequence::Claims;
 use crate::room::Room;
 use crate::state::RoomLog;
@@ -77,10 +79,10 @@ impl Positions<'_> {
             return Start { position: Some(claims.position(Seq(0))), ..Start::default() };
         }
         match join.behind {
-            Some(behind) => self.after_time(&claims.only_known(), behind, user),
+            Some(behind) => self.after_time(&claims.only_known(), behind),
             None if join.peering => {
                 let position = self.without_time(&claims, user);
-                let missed = join.waiting.map(|waiting| self.after_wait(&claims, waiting, user));
+                let missed = join.waiting.map(|waiting| self.after_wait(&claims, waiting));
                 let default = position.unwrap_or_else(|| self.before_history());
                 missed
                     .filter(|missed| missed.position < Some(default))
@@ -127,21 +129,20 @@ impl Positions<'_> {
 
     /// Places a peer that was up to date with another room, or with an earlier state of this one, until `behind` ago.
     /// Such a peer may name a message that is older than this room's log, so an unknown id proves nothing.
-    fn after_time(self, claims: &Claims<'_>, behind: Duration, user: Option<&Jid>) -> Start {
+    fn after_time(self, claims: &Claims<'_>, behind: Duration) -> Start {
         let topology = self.topology;
         let since = self.now.wall.minus(behind);
         let cutoff = self.cutoff(behind).minus(TIME_MARGIN);
         let older = self.last_before(cutoff);
         let base = older.unwrap_or_default();
         let wanted = claims.position(self.owed_after().map_or(base, |owed| owed.min(base)));
-        let floor = self.floor(user);
+        let floor = self.floor();
         // Before a standby has learned of a site, it may have logged only joins and settings.
         let seen = &topology.state.seen;
         let has_earlier_messages =
             topology.info.primary().is_none() || seen.is_full() || seen.arrivals().any(|(_, seq, _)| seq <= floor);
-        let is_withheld = wanted < floor
-            && has_earlier_messages
-            && self.admission().is_none_or(|admission| admission.last_at > since);
+        let is_withheld =
+            wanted < floor && has_earlier_messages && self.start_of_access().is_none_or(|(_, time)| time > since);
         let is_complete =
             if is_withheld { Some(false) } else { topology.has_all_since(since, claims.newest_known().is_some()) };
         Start {
@@ -153,11 +154,11 @@ impl Positions<'_> {
     }
 
     /// Places a peer whose first join has been delayed. It gets what it would have received without that delay.
-    fn after_wait(self, claims: &Claims<'_>, waiting: Duration, user: Option<&Jid>) -> Start {
+    fn after_wait(self, claims: &Claims<'_>, waiting: Duration) -> Start {
         let cutoff = self.cutoff(waiting);
         let older = self.last_before(cutoff);
         Start {
-            position: Some(claims.position(older.unwrap_or_default()).max(self.floor(user))),
+            position: Some(claims.position(older.unwrap_or_default()).max(self.floor())),
             skip_before: older.is_none().then_some(cutoff),
             ..Start::default()
         }
@@ -182,7 +183,7 @@ impl Positions<'_> {
             return self.owed_after().filter(|owed| *owed < self.before_history());
         }
         let base = self.participation_start(user).or(claims.newest_known())?;
-        Some(claims.position(base).max(self.floor(user)))
+        Some(claims.position(base).max(self.floor()))
     }
 
     fn claims<'a>(&'a self, seen: &'a BTreeMap<BareJid, Box<str>>, needs_own: bool) -> Claims<'a> {
@@ -196,44 +197,40 @@ impl Positions<'_> {
     /// The position that `h` stands for, unless the peer may not resume from there.
     fn confirmed(self, h: &str) -> Option<Seq> {
         let state = self.topology.state;
-        let permitted = self.admission().map(|admission| admission.head);
-        let floor = [self.acked(), permitted].into_iter().flatten().fold(self.before_history(), Seq::min);
+        let shared_after = state.lineage.access.period(self.peer.domain().as_str()).map(|period| period.head);
+        // An upstream room has acknowledged all that it was owed from the ended periods.
+        let is_uplink = state.peering(self.peer).is_some_and(|peering| peering.direction() == Direction::Uplink);
+        let start = if is_uplink { shared_after } else { Some(self.floor()) };
+        let floor = self.acked().into_iter().chain(start).fold(self.before_history(), Seq::min);
         let (seq, floor) = match self.locate(h)? {
             // A room that has never joined may know the id from a reply, so it gets no more than the join history.
             Located::At(seq) if !state.is_peer(self.peer) => (seq, self.before_history()),
             Located::At(seq) => (seq, floor),
             // A peer that holds a lost entry has everything before the cut.
             Located::LostAfter(latest) => {
-                let intact = self.acked().or(permitted).unwrap_or(floor);
+                let intact = self.acked().or(shared_after).unwrap_or(floor);
                 (state.lineage.earliest_cut(intact).map_or(latest, |cut| cut.min(latest)), floor)
             }
         };
         (seq >= floor).then_some(seq)
     }
 
-    /// The position up to which entries are withheld from the peer, whatever it claims.
-    fn floor(self, user: Option<&Jid>) -> Seq {
-        let permitted = self.admission().map(|admission| admission.head);
-        [self.participation_start(user), permitted].into_iter().flatten().fold(self.before_history(), Seq::min)
+    /// The position before the first entry that the peer may have.
+    fn floor(self) -> Seq {
+        self.start_of_access().into_iter().fold(self.before_history(), |floor, (seq, _)| floor.min(seq))
     }
 
-    /// A site may catch up on everything since it was permitted to take part, because it could have been joined all
-    /// that time. That does not hold in a room that hides its past from newcomers.
-    fn admission(self) -> Option<Admission> {
-        let config = self.topology.info.config();
-        if config.archive_disabled || config.history.max_messages == 0 {
-            return None;
-        }
-        self.topology.state.lineage.admission(self.peer)
+    fn start_of_access(self) -> Option<(Seq, UnixMs)> {
+        let Topology { info, state, .. } = self.topology;
+        Permits { info, log: self.log, state, now: self.now }.reader(self.peer).start()
     }
 
     /// The position from which this room knows the peer's site to have taken part, directly or through another peer.
-    fn participation_start(self, user: Option<&Jid>) -> Option<Seq> {
+    pub(in crate::federation) fn participation_start(self, user: Option<&Jid>) -> Option<Seq> {
         let Self { topology, peer, .. } = self;
         let user = user.filter(|user| topology.policy().may_vouch(peer, user));
         let occupant = user.and_then(|user| topology.occupant_via_other_peer(peer, user));
         let written = topology.state.seen.first_from(peer);
-        let written = written.filter(|seq| !topology.state.lineage.was_excluded_after(peer, *seq));
         let evidence = [self.acked(), written, occupant.map(|it| it.first_join_seq)];
         Some(evidence.into_iter().flatten().min()?.min(self.before_history()))
     }

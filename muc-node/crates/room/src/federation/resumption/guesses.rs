@@ -5,7 +5,7 @@ use jid::BareJid;
 use warren_federation::{Fmuc, Resumed};
 use warren_model::Seq;
 
-use super::{Positions, Repair};
+use super::{Positions, Resumption};
 use crate::federation::Topology;
 
 impl Positions<'_> {
@@ -37,7 +37,7 @@ impl Positions<'_> {
     }
 }
 
-impl Repair<'_> {
+impl Resumption<'_> {
     /// A relay that has lost its data may have acknowledged this copy's messages without passing them on. A fleet with
     /// a standby has its own procedure.
     pub(in crate::federation) fn offer_archive_to_rebuilt_relay(
@@ -51,14 +51,14 @@ impl Repair<'_> {
             && !self.policy().is_in_standby_fleet()
             && self.room.federation.peering(peer).is_some_and(|peering| peering.has_lost_its_data(resumed.session))
         {
-            self.room.recovery().announce_archive();
+            self.room.repair().announce_archive();
         }
     }
 
     /// If the standby has lost its own users' messages, only the ships have them. The hub then reports that.
     pub(in crate::federation) fn offer_archive_after_failover(&mut self) {
         if self.room.info.standby().is_some_and(|standby| self.room.federation.seen.first_from(standby).is_some()) {
-            self.room.recovery().announce_archive();
+            self.room.repair().announce_archive();
         }
     }
 }

@@ -11,7 +11,7 @@ use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Query, RecordRow, Seq, UnixMs};
 
-use super::{Gate, Purpose, Recoveries, Recovery, Session};
+use super::{Gate, Purpose, Repair, Repairs, Session};
 use crate::io::Effect;
 use crate::recovery_call::Call;
 use crate::room::Room;
@@ -133,17 +133,17 @@ impl Report {
     }
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     /// Fetches the messages that `source` has and this room lacks, while their peering is up.
     pub(in crate::federation) fn pull_archive(&mut self, source: &BareJid) {
-        let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
+        let pull = self.room.peer_features.repairs.pulls.entry(source.clone()).or_default();
         pull.want(Range::ALL);
         pull.save(source, &mut self.room.outbox);
     }
 
     /// Like [`Self::pull_archive`], for the messages that an audit covers.
     pub(super) fn pull_for_audit(&mut self, source: &BareJid, range: Range) {
-        let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
+        let pull = self.room.peer_features.repairs.pulls.entry(source.clone()).or_default();
         pull.audited = Some(range.union(pull.audited));
         pull.is_outdated |= pull.session.as_ref().is_some_and(|session| session.is_audit);
         pull.save(source, &mut self.room.outbox);
@@ -157,7 +157,7 @@ impl Recovery<'_> {
         }
         if self.is_audited_with(source) {
             self.audit_message_at(source, sent_at);
-        } else if self.room.peer_features.recoveries.pulls.contains_key(source) {
+        } else if self.room.peer_features.repairs.pulls.contains_key(source) {
             self.pull_archive(source);
         }
     }
@@ -181,7 +181,7 @@ impl Recovery<'_> {
 
     pub(super) fn handle_recovery_call(&mut self, call: &Call) {
         let Some(recovery) = &self.room.info.site().recovery else { return };
-        let pull = self.room.peer_features.recoveries.pulls.entry(call.source.clone()).or_default();
+        let pull = self.room.peer_features.repairs.pulls.entry(call.source.clone()).or_default();
         if pull.report.as_ref().is_none_or(|report| report.id != recovery.id) {
             pull.report = Some(Report { id: recovery.id.clone(), ..Report::default() });
             pull.session = None;
@@ -191,6 +191,7 @@ impl Recovery<'_> {
             self.room.federation.lineage.on_recovery(&recovery.released);
             self.room.federation.lineage.save_changes(&self.room.info, &mut self.room.outbox);
             self.room.joins().invite_forgotten_peer(&call.source);
+            self.room.files().verify_files();
         }
         self.report_recovery(&call.source);
     }
@@ -199,7 +200,7 @@ impl Recovery<'_> {
         if !self.room.federation.is_peer(source) || self.room.federation.conversation.is_some() {
             return;
         }
-        let pull = self.room.peer_features.recoveries.pulls.entry(source.clone()).or_default();
+        let pull = self.room.peer_features.repairs.pulls.entry(source.clone()).or_default();
         if std::mem::replace(&mut pull.version, version) != version {
             pull.want(range);
             pull.save(source, &mut self.room.outbox);
@@ -207,18 +208,18 @@ impl Recovery<'_> {
                 self.room.files().retry_lost_files();
             }
         }
-        self.send_recovery_signal(source, &Signal::Noted(version));
+        self.send_archive_signal(source, &Signal::Noted(version));
     }
 
     pub(super) fn continue_pulls(&mut self) {
         let recovery = self.room.info.site().recovery.as_ref().map(|recovery| &recovery.id);
-        let pulls = self.room.peer_features.recoveries.pulls.iter();
+        let pulls = self.room.peer_features.repairs.pulls.iter();
         let open = pulls.filter(|(_, pull)| {
             pull.is_busy() || pull.needs_review || pull.report.as_ref().is_some_and(|it| Some(&it.id) != recovery)
         });
         let sources: Vec<_> = open.map(|(source, _)| source.clone()).collect();
         for source in sources {
-            let Some(mut pull) = self.recoveries().pulls.remove(&source) else { continue };
+            let Some(mut pull) = self.repairs().pulls.remove(&source) else { continue };
             let site = self.room.info.site();
             let has_ended = |report: &mut Report| site.recovery.as_ref().is_none_or(|it| it.id != report.id);
             if let Some(report) = pull.report.take_if(has_ended) {
@@ -233,10 +234,10 @@ impl Recovery<'_> {
             if pull.report.is_none() && !self.room.federation.is_peer(&source) {
                 Pull::delete(&source, &mut self.room.outbox);
             } else {
-                self.recoveries().pulls.insert(source.clone(), pull);
+                self.repairs().pulls.insert(source.clone(), pull);
             }
             if let Some(session) = finished {
-                self.forget_missing(|recoveries, key| recoveries.index.get(key).is_some());
+                self.forget_missing(|repairs, key| repairs.index.get(key).is_some());
                 self.report_recovery(&source);
                 self.follow_up(&source, &session);
             }
@@ -260,10 +261,10 @@ impl Recovery<'_> {
                 }
             }
         }
-        let recoveries = &mut self.room.peer_features.recoveries;
-        recoveries.audits.review();
-        if recoveries.pulls.values().any(Pull::is_busy) {
-            recoveries.wake_at(self.now.mono);
+        let repairs = &mut self.room.peer_features.repairs;
+        repairs.audits.review();
+        if repairs.pulls.values().any(Pull::is_busy) {
+            repairs.wake_at(self.now.mono);
         }
     }
 
@@ -281,7 +282,7 @@ impl Recovery<'_> {
             && self.is_limited_source(source)
             && let Some(delay) = pull.allowance.delay(self.now.wall)
         {
-            self.room.peer_features.recoveries.wake_at(self.now.mono + delay);
+            self.room.peer_features.repairs.wake_at(self.now.mono + delay);
             return None;
         }
         let gate = match self.recovery_gate(source) {
@@ -295,7 +296,7 @@ impl Recovery<'_> {
             Gate::Wait => return None,
             Gate::Closed(_) if self.now.mono < closed_at + CLOSED_GRACE => {
                 pull.closed_at = Some(closed_at);
-                self.room.peer_features.recoveries.wake_at(closed_at + CLOSED_GRACE);
+                self.room.peer_features.repairs.wake_at(closed_at + CLOSED_GRACE);
                 return None;
             }
             Gate::Closed(_) | Gate::Open => {}
@@ -327,7 +328,7 @@ impl Recovery<'_> {
 
     fn finish_called_pull(&mut self, source: &BareJid, pull: &mut Pull, gate: Gate) {
         // Lost messages may have returned through a sync, and still be missing elsewhere.
-        let is_first = self.recoveries().pulls.values().all(|other| other.report.is_none() || other.is_called());
+        let is_first = self.repairs().pulls.values().all(|other| other.report.is_none() || other.is_called());
         if is_first || self.is_trusted_source(source) {
             self.schedule_recovery_announcement(source);
         }
@@ -343,7 +344,7 @@ impl Recovery<'_> {
 
     /// The trusted sources go first, because they know which messages were removed.
     fn may_pull_uncalled(&self, source: &BareJid) -> bool {
-        let mut others = self.room.peer_features.recoveries.pulls.iter();
+        let mut others = self.room.peer_features.repairs.pulls.iter();
         self.room.federation.is_up(source)
             && (self.is_trusted_source(source)
                 || !others.any(|(other, pull)| pull.is_called() && self.is_trusted_source(other)))
@@ -351,17 +352,17 @@ impl Recovery<'_> {
 
     /// Called when the room has logged or refused a peer's message in sequence.
     pub(in crate::federation) fn stop_missing(&mut self, arrived: Key) {
-        if self.recoveries().pulls.values().any(|pull| pull.missing.count() > 0) {
+        if self.repairs().pulls.values().any(|pull| pull.missing.count() > 0) {
             self.forget_missing(|_, key| key == arrived);
         }
     }
 
     /// Stops counting the missing entries that have arrived in another way.
-    fn forget_missing(&mut self, has_arrived: impl Fn(&Recoveries, Key) -> bool) {
-        let mut pulls = std::mem::take(&mut self.recoveries().pulls);
+    fn forget_missing(&mut self, has_arrived: impl Fn(&Repairs, Key) -> bool) {
+        let mut pulls = std::mem::take(&mut self.repairs().pulls);
         let mut changed = Vec::new();
         for (source, pull) in &mut pulls {
-            if !pull.missing.remove_if(|key| has_arrived(&self.room.peer_features.recoveries, key)) {
+            if !pull.missing.remove_if(|key| has_arrived(&self.room.peer_features.repairs, key)) {
                 continue;
             }
             if pull.report.as_ref().is_some_and(|report| report.has_messages && report.failure.is_none())
@@ -373,7 +374,7 @@ impl Recovery<'_> {
             pull.save(source, &mut self.room.outbox);
             changed.push(source.clone());
         }
-        self.recoveries().pulls = pulls;
+        self.repairs().pulls = pulls;
         for source in changed {
             self.report_recovery(&source);
         }
@@ -382,8 +383,7 @@ impl Recovery<'_> {
     /// Reports the progress, and checks on the files. The site repeats its call until they are counted.
     fn report_recovery(&mut self, source: &BareJid) {
         let unconfirmed_members = self.room.sharing().unconfirmed_members(source);
-        let Some(Pull { report: Some(report), missing, .. }) = self.room.peer_features.recoveries.pulls.get(source)
-        else {
+        let Some(Pull { report: Some(report), missing, .. }) = self.room.peer_features.repairs.pulls.get(source) else {
             return;
         };
         let mut progress = report.progress(missing.count() + unconfirmed_members);
@@ -396,12 +396,12 @@ impl Recovery<'_> {
         if let Some((after, last)) = report.uncounted {
             let through = last.min(Seq(after.0 + FILE_PAGE_POSITIONS));
             let query = FileQuery::Posted { room: self.room.info.id(), after, through };
-            self.read_for_recovery(Purpose::Files(source.clone(), through), Query::File(query));
+            self.read_for_repair(Purpose::Files(source.clone(), through), Query::File(query));
         }
     }
 
     pub(super) fn count_recovered_files(&mut self, source: &BareJid, through: Seq, files: &[FileRow]) {
-        let Some(pull) = self.room.peer_features.recoveries.pulls.get_mut(source) else { return };
+        let Some(pull) = self.room.peer_features.repairs.pulls.get_mut(source) else { return };
         let Some(report) = &mut pull.report else { return };
         let Some((after, last)) = report.uncounted else { return };
         let files = files.iter().filter(|file| file.source.as_ref() == Some(source));
@@ -424,7 +424,7 @@ impl Recovery<'_> {
     }
 }
 
-impl Recoveries {
+impl Repairs {
     /// Whether the site is recovering, and this room does not have the messages of `source` yet.
     pub(in crate::federation) fn is_recovering_from(&self, site: &Site, source: &BareJid) -> bool {
         let Some(recovery) = &site.recovery else { return false };

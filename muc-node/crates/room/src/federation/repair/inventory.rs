@@ -12,7 +12,7 @@ use warren_model::rows::Tombstone;
 use warren_model::{Flavour, Now, RoomConfig, RoomRows, UserCreated};
 use warren_xmpp::{El, Stanza, ns};
 
-use super::{Gate, Recovery};
+use super::{Gate, Repair};
 use crate::feature::create::user_created_config;
 use crate::federation::conversation;
 use crate::federation::sharing::{self, Offers};
@@ -107,7 +107,7 @@ pub fn request_for_offer(room: &BareJid, call: &Call) -> Option<Bytes> {
     call.details.has("source", ns::WARREN_FMUC).then(|| sharing::report_of_absence(room, &call.source))
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     /// Sees each call first. Returns the response if the room must not fetch messages from the call's source now.
     pub(super) fn prepare_recovery(&mut self, call: &Call) -> Option<RoomProgress> {
         if is_conversation(self.room.info.jid()) {

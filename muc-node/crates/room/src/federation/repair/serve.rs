@@ -1,16 +1,17 @@
-//! The source's side of a recovery. It keeps nothing between two requests.
+//! The source's side of a comparison. It keeps nothing between two requests.
 
 use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::access::{MAX_WITHDRAWALS, Permit};
 use warren_federation::archive::{Archived, Item, Key, MAX_KEYS, Request, Response, Signal, State, describe_range};
 use warren_model::fault::injected;
 use warren_model::gcra::Rate;
-use warren_model::{LogKind, LogRow, Seq, UnixMs};
+use warren_model::{LogKind, LogRow, PeeringState, Seq, UnixMs};
 
-use super::{Gate, Purpose, Recovery};
-use crate::federation::repair::MAX_WITHDRAWALS;
+use super::{Gate, Purpose, Repair};
+use crate::federation::access::Permits;
 use crate::payload::Payload;
 use crate::state::{DecodedRow, RoomInfo};
 
@@ -42,24 +43,23 @@ struct Page {
     handled: usize,
     entries: Vec<Archived>,
     bytes: usize,
-    first_with_files: Option<Seq>,
     /// The value of [`crate::state::RoomLog::rewrites`] for which `entries` is valid.
     rewrites: u64,
 }
 
-impl Recovery<'_> {
+impl Repair<'_> {
     pub(super) fn queue_archive_request(&mut self, peer: &BareJid, number: u64, request: Request) {
         let site: Box<str> = peer.domain().as_str().into();
         // The peer repeats a request that it still needs.
-        if !self.recoveries().awaits(&Purpose::Serve(site.clone())) {
-            self.recoveries()
+        if !self.repairs().awaits(&Purpose::Serve(site.clone())) {
+            self.repairs()
                 .jobs
                 .insert(site, Job { peer: peer.clone(), number, request, page: None, waiting_since: None });
         }
     }
 
     pub(super) fn continue_serving(&mut self) {
-        for (site, mut job) in std::mem::take(&mut self.recoveries().jobs) {
+        for (site, mut job) in std::mem::take(&mut self.repairs().jobs) {
             if job.waiting_since.is_some_and(|since| since + MAX_WAIT <= self.now.mono) {
                 continue;
             }
@@ -75,18 +75,43 @@ impl Recovery<'_> {
                 // Only the first response has the time, so that the pieces of repeated pages fit together.
                 let is_first = matches!(job.request, Request::Compare { proofs: Some(_), .. });
                 let time = if is_first { self.now.wall } else { UnixMs(0) };
-                self.send_recovery_signal(&job.peer, &Signal::Response(job.number, time, response));
+                self.send_archive_signal(&job.peer, &Signal::Response(job.number, time, response));
             }
             if is_open {
-                self.recoveries().jobs.insert(site, job);
+                self.repairs().jobs.insert(site, job);
             }
+        }
+    }
+
+    /// Whether a sync is about to deliver messages, which the occupants should get as usual.
+    fn expects_sync_with(&self, peer: &BareJid) -> bool {
+        let state = self.room.federation.peering_state(peer);
+        matches!(state, Some(PeeringState::Joining | PeeringState::Syncing | PeeringState::Down))
+    }
+
+    fn serving_gate(&mut self, peer: &BareJid) -> Gate {
+        let gate = self.recovery_gate(peer);
+        if gate != Gate::Open {
+            return gate;
+        }
+        let may_join = self.policy().allows_downlink_from(peer) && self.room.permits().reader(peer).is_shared();
+        let is_shared = may_join
+            || self.policy().is_uplink_candidate(peer)
+            || self.room.conversation().shares_ended_conversation(peer);
+        if !self.policy().is_allowed_peer(peer) || !is_shared {
+            Gate::Closed("the room is not shared with this site")
+        } else if self.room.delivery.is_syncing(peer) || self.room.offers().require_offer(peer).is_some() {
+            Gate::Wait
+        } else {
+            self.room.conversation().record_shared_history(peer);
+            Gate::Open
         }
     }
 
     fn advance_job(&mut self, job: &mut Job) -> Option<Response> {
         let peer = &job.peer;
         let purpose = Purpose::Serve(peer.domain().as_str().into());
-        if self.recoveries().awaits(&purpose) {
+        if self.repairs().awaits(&purpose) {
             return None;
         }
         match self.serving_gate(peer) {
@@ -100,21 +125,22 @@ impl Recovery<'_> {
         match &job.request {
             Request::Compare { no_wait: false, .. } if self.expects_sync_with(peer) => Some(Response::Wait),
             Request::Admissions if self.policy().is_standby_pair(peer) => {
-                Some(Response::Admissions(self.room.federation.lineage.admission_times()))
+                let periods = self.room.federation.lineage.access.periods();
+                Some(Response::Admissions(periods.map(|(site, period)| (site.into(), period.since())).collect()))
             }
             Request::Admissions => Some(Response::Equal),
             _ if !self.prepare_index() => None,
             Request::Compare { range, digest, count, proofs, audit, keep, lost, withdrawn, .. } => {
-                let recoveries = &mut self.room.peer_features.recoveries;
-                let limiter = recoveries.comparisons.entry(peer.domain().as_str().into()).or_default();
+                let repairs = &mut self.room.peer_features.repairs;
+                let limiter = repairs.comparisons.entry(peer.domain().as_str().into()).or_default();
                 let ready_at = limiter.ready_at(COMPARISON_RATE);
                 if ready_at > self.now.mono {
-                    recoveries.wake_at(ready_at);
+                    repairs.wake_at(ready_at);
                     return None;
                 }
-                let total = recoveries.index.iter().len();
+                let total = repairs.index.iter().len();
                 let keep = keep.and_then(|keep| usize::try_from(keep).ok()).filter(|keep| *keep < total);
-                let scanned = if proofs.is_some() { total } else { recoveries.index.range(*range).count() };
+                let scanned = if proofs.is_some() { total } else { repairs.index.range(*range).count() };
                 limiter.charge(scanned + keep.unwrap_or(0), COMPARISON_RATE, self.now.mono);
                 if let Some(proofs) = proofs {
                     self.accept_archive_proofs(peer, proofs, *lost);
@@ -127,13 +153,12 @@ impl Recovery<'_> {
                 let newest_surplus = keep.and_then(|keep| messages.map(|(point, _)| *point).nth(keep));
                 let is_kept = |point, item: &Item| item.kind != LogKind::Message || Some(point) > newest_surplus;
                 let is_withdrawn = |point| withdrawn.iter().take(MAX_WITHDRAWALS).any(|range| range.contains(point));
-                let is_readable = |point, item: &Item| {
-                    readable.covers(point, item)
-                        && (!audit || is_audited(item))
-                        && is_kept(point, item)
-                        && (readable.is_unconditional(item) || !item.is_recovered || !is_withdrawn(point))
+                let is_wanted = |point, item: &Item| {
+                    let is_subject = self.room.log.subject().is_some_and(|subject| subject.row.seq == item.seq);
+                    let needs_period = item.is_recovered && !is_subject && !readable.is_own(item);
+                    (!audit || is_audited(item)) && is_kept(point, item) && !(needs_period && is_withdrawn(point))
                 };
-                Some(describe_range(self.archive_index(), *range, (*digest, *count), is_readable, is_upstream))
+                Some(describe_range(self.archive_index(), *range, (*digest, *count), &readable, is_wanted, is_upstream))
             }
             Request::Fetch(keys) => {
                 let current = job.page.take().filter(|page| page.rewrites == self.room.log.rewrites());
@@ -148,8 +173,8 @@ impl Recovery<'_> {
                     job.page = Some(page);
                     return None;
                 }
-                if let Some(seq) = page.first_with_files {
-                    self.room.files().grant_for_recovery(peer, Seq(seq.0.saturating_sub(1)));
+                if page.entries.iter().any(|entry| !entry.files.is_empty()) {
+                    self.room.files().exchange_for_repair(peer);
                 }
                 Some(Response::Entries(page.handled, page.entries))
             }
@@ -160,7 +185,7 @@ impl Recovery<'_> {
         let readable = self.readable_by(peer);
         let position = |key: &Key| {
             let (point, item) = self.archive_index().get(*key)?;
-            readable.covers(point, &item).then_some(item.seq)
+            readable.permit(point, &item).map(|permit| permit.item().seq)
         };
         Page {
             wanted: keys.iter().take(MAX_KEYS).map(position).collect(),
@@ -171,7 +196,8 @@ impl Recovery<'_> {
 
     pub(super) fn on_entries_read(&mut self, site: &str, rows: &[LogRow]) {
         let info = &self.room.info;
-        let Some(Job { peer, page: Some(page), .. }) = self.room.peer_features.recoveries.jobs.get_mut(site) else {
+        let permits = Permits { info, log: &self.room.log, state: &self.room.federation, now: self.now };
+        let Some(Job { peer, page: Some(page), .. }) = self.room.peer_features.repairs.jobs.get_mut(site) else {
             return;
         };
         let max_bytes = if info.has_slow_link(peer) { SLOW_PAGE_BYTES } else { PAGE_BYTES };
@@ -185,15 +211,13 @@ impl Recovery<'_> {
             page.wanted.pop_front();
             page.handled += 1;
             let Some(row) = row else { continue };
-            let Some(mut entry) = archived(info, row) else { continue };
+            let Some(logged) = DecodedRow::decode(row.clone()) else { continue };
+            let Some(mut entry) = permits.for_row(peer, &logged).and_then(|it| archived(info, &it)) else { continue };
             if injected(self.room.hooks.faults().removed_text_served)
                 && let Some(Payload::Message(message)) = Payload::decode(&row.payload)
             {
                 entry.state = State::Intact;
                 entry.xml = message.content;
-            }
-            if !entry.files.is_empty() {
-                page.first_with_files = Some(page.first_with_files.map_or(seq, |other| other.min(seq)));
             }
             page.entries.push(entry);
             page.bytes += row.payload.len();
@@ -204,10 +228,11 @@ impl Recovery<'_> {
     }
 }
 
-fn archived(info: &RoomInfo, row: &LogRow) -> Option<Archived> {
-    let logged = DecodedRow::decode(row.clone())?;
+fn archived(info: &RoomInfo, permit: &Permit<'_, DecodedRow>) -> Option<Archived> {
+    let logged = permit.item();
+    let row = &logged.row;
     let Payload::Message(message) = &logged.payload else { return None };
-    let state = super::index::state_of(&logged, message);
+    let state = super::index::state_of(logged, message);
     Some(Archived {
         id: info.id_of(row),
         by: message.origin.as_ref().unwrap_or(info.jid()).clone(),

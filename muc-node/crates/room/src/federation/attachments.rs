@@ -8,14 +8,14 @@ use warren_model::files::{FileChange, FileId};
 use warren_model::{LogKind, Row};
 use warren_xmpp::{Content, El};
 
-use super::Sequence;
 use crate::attachment;
 use crate::federation::Topology;
 use crate::payload::Payload;
+use crate::room::Room;
 use crate::state::DecodedRow;
 
 /// Where the files of a message from a peer are.
-pub(in crate::federation) enum FileSource {
+pub(super) enum FileSource {
     /// The primary room has reflected a local user's message.
     Uploads,
     Peer {
@@ -25,13 +25,7 @@ pub(in crate::federation) enum FileSource {
 }
 
 impl FileSource {
-    pub(in crate::federation) fn files(
-        &self,
-        site: &Site,
-        author: Option<&Jid>,
-        content: &Content,
-        kind: LogKind,
-    ) -> Vec<FileId> {
+    pub(super) fn files(&self, site: &Site, author: Option<&Jid>, content: &Content, kind: LogKind) -> Vec<FileId> {
         match (self, author) {
             (Self::Uploads, Some(author)) => attachment::uploads(site, author, content, kind),
             (Self::Peer { announced, .. }, Some(_)) if site.files.is_some() && !announced.is_empty() => {
@@ -43,7 +37,7 @@ impl FileSource {
 }
 
 /// Returns the content and the `<fmuc/>` of a message for `peer`, which either gets the files or links to them.
-pub(in crate::federation) fn content_for_peer<'a>(
+pub(super) fn content_for_peer<'a>(
     topology: Topology<'_>,
     peer: &BareJid,
     content: &'a [u8],
@@ -59,32 +53,30 @@ pub(in crate::federation) fn content_for_peer<'a>(
 
 impl Topology<'_> {
     /// Whether the last join has negotiated files.
-    pub(in crate::federation) fn shares_files_with(self, peer: &BareJid) -> bool {
+    pub(super) fn shares_files_with(self, peer: &BareJid) -> bool {
         self.state.peering(peer).is_some_and(|peering| peering.is_warren() && peering.extensions.files)
     }
 }
 
-impl Sequence<'_> {
-    /// Ties the files of a peer's message to its new log entry, in the same transaction.
-    pub(in crate::federation) fn attach_files(&mut self, logged: &DecodedRow, content: &Content, source: &FileSource) {
-        let Payload::Message(message) = &logged.payload else { return };
-        match source {
-            FileSource::Uploads => attachment::attach_uploads(self.room, logged, content),
-            FileSource::Peer { .. } if message.files.is_empty() => {}
-            FileSource::Peer { room, .. } => {
-                let own_author = if logged.row.ingress.is_none() { logged.row.jid.as_ref() } else { None };
-                for id in &message.files {
-                    // A backup may hold an upload without its message. The store then ignores the announcement.
-                    if let Some(author) = own_author {
-                        let change = FileChange::Attach { uploader: author.to_bare(), seq: logged.row.seq };
-                        self.room.outbox.persist(Row::File(*id, change));
-                        self.room.files().check_restored_upload(*id);
-                    }
-                    let change = FileChange::Announce { source: room.clone(), seq: logged.row.seq };
-                    self.room.outbox.persist(Row::File(*id, change));
+/// Ties the files of a peer's message to its new log entry, in the same transaction.
+pub(super) fn attach_files(room: &mut Room, logged: &DecodedRow, content: &Content, source: &FileSource) {
+    let Payload::Message(message) = &logged.payload else { return };
+    match source {
+        FileSource::Uploads => attachment::attach_uploads(room, logged, content),
+        FileSource::Peer { .. } if message.files.is_empty() => {}
+        FileSource::Peer { room: peer, .. } => {
+            let own_author = if logged.row.ingress.is_none() { logged.row.jid.as_ref() } else { None };
+            for id in &message.files {
+                // A backup may hold an upload without its message. The store then ignores the announcement.
+                if let Some(author) = own_author {
+                    let change = FileChange::Attach { uploader: author.to_bare(), seq: logged.row.seq };
+                    room.outbox.persist(Row::File(*id, change));
+                    room.files().check_restored_upload(*id);
                 }
-                self.room.files().on_files_announced(&message.files);
+                let change = FileChange::Announce { source: peer.clone(), seq: logged.row.seq };
+                room.outbox.persist(Row::File(*id, change));
             }
+            room.files().on_files_announced(&message.files);
         }
     }
 }

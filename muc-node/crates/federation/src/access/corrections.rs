@@ -1,0 +1,68 @@
+//! Moves the start of a site's current period. A room that has lost its data, or has taken another room's place, starts
+//! each period too late. It learns the real start from the other one of a hub and its standby, or from the site's evidence.
+
+use warren_model::{Seq, UnixMs};
+
+use super::{Access, Period, Present};
+
+impl Period {
+    /// Whether the start is still the one that [`Access::update`] gave it, or a standby's.
+    pub fn has_own_start(self) -> bool {
+        self.history.is_some()
+    }
+}
+
+impl Access {
+    /// Lets a site have the recovered entries from the time `since` on.
+    pub fn backdate(&mut self, site: &str, since: UnixMs) {
+        if let Some(period) = self.current.get_mut(site).filter(|period| since < period.since()) {
+            period.since = Some(since);
+            self.has_changed = true;
+        }
+    }
+
+    /// Starts a site's period with a message that the site has proven to have. The proof says nothing about the time
+    /// after the end of a period, so it counts only for the first one.
+    pub fn accept_proof(&mut self, site: &str, seq: Seq, time: UnixMs) {
+        if !self.ended.contains_key(site) {
+            self.inherit(site, Period { head: seq, last_at: time, ..Period::default() });
+            self.backdate(site, time);
+        }
+    }
+
+    /// Replaces the start of a site's period with the one that the hub or its standby has kept through this room's loss.
+    /// A later start follows a withdrawal. An equal one may only be this room's own, which the other has adopted.
+    ///
+    /// Returns whether the start has changed.
+    pub fn confirm(&mut self, site: &str, since: UnixMs) -> bool {
+        let Some(period) = self.current.get_mut(site).filter(|period| since != period.since()) else { return false };
+        period.since = Some(since);
+        period.is_confirmed = true;
+        self.has_changed = true;
+        true
+    }
+
+    /// On a standby: adopts the period of the hub, which starts at the time `since`. `before` is the position before the
+    /// first message of the join history from that time on, if there is one.
+    pub fn adopt(&mut self, site: &str, since: UnixMs, before: Option<Seq>, present: Present) {
+        if let Some(period) = self.current.get_mut(site) {
+            let Present { head, last_at, .. } = present;
+            *period = Period { head, last_at, history: before, since: Some(since), ..Period::default() };
+            self.has_changed = true;
+        }
+    }
+
+    /// Gives a site the period of another one, whose place it has taken, if that starts earlier.
+    pub fn inherit(&mut self, site: &str, earlier: Period) {
+        if let Some(period) = self.current.get_mut(site).filter(|period| earlier.head < period.head) {
+            *period =
+                Period { joined_after: period.joined_after.into_iter().chain(earlier.joined_after).min(), ..earlier };
+            self.has_changed = true;
+        }
+    }
+
+    /// Whether [`Self::keep_local`] was called. Release 0.3.0 made copies without recording that.
+    pub fn knows_local_entries(&self) -> bool {
+        self.local_through.is_some()
+    }
+}

@@ -1,0 +1,267 @@
+//! What a room stores about the past of its own log: its [`Access`], its ownership epochs and its former hubs. The epochs
+//! show whether the store has lost an entry that a peer names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jid::BareJid;
+use serde::{Deserialize, Serialize};
+use warren_federation::access::{Access, Period, Present, Role};
+use warren_federation::{Record, Site, is_gone};
+use warren_model::{Epoch, RecordRow, Seq, UnixMs};
+
+use crate::state::{Outbox, RoomInfo, RoomLog};
+
+/// A restore is recognised until the room has been written in this many later epochs.
+const MAX_EPOCHS: usize = 64;
+
+/// The state of the recovered messages that a site may have had, after both have forgotten when its period began.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Doubt {
+    /// The site first asked for them at this time.
+    Withheld(UnixMs),
+    Released,
+}
+
+/// The end of the log when a release with the audit first loaded the room. Earlier releases stored no refusals, and
+/// not every period in which the room was not shared.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub(super) struct AuditStart {
+    pub after: Seq,
+    pub time: UnixMs,
+}
+
+/// The meaning of a sequence id that this room has issued.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Located {
+    /// The holder of the id has processed the entries up to this position.
+    At(Seq),
+    /// A restore or a database failover has cut the log after this position or an earlier one, and the entry was lost.
+    LostAfter(Seq),
+}
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
+pub(super) struct Lineage {
+    #[serde(flatten)]
+    pub access: Access,
+    /// False in the record of a release before 0.5.0, whose periods ignore the room's members.
+    #[serde(default)]
+    counts_members: bool,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    doubts: BTreeMap<Box<str>, Doubt>,
+    /// An administrator's recovery has included this room. A copy that was deleted on purpose also forgets its periods.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    was_recovered: bool,
+    /// The hubs of this site that have taken part, each with whether it has stopped being a peer.
+    #[serde(default)]
+    hubs: BTreeMap<Box<str>, bool>,
+    /// The earliest period of a hub that has since stopped being a peer.
+    #[serde(default)]
+    departed: Option<Period>,
+    /// The recent ownership epochs, oldest first, each with the last position that was logged before it.
+    epochs: Vec<(Epoch, Seq)>,
+    /// The position of the latest cut that the room has announced.
+    announced_cut: Option<Seq>,
+    /// `None` in the record of an earlier release.
+    #[serde(default)]
+    audit_start: Option<AuditStart>,
+    #[serde(skip)]
+    has_changed: bool,
+    #[serde(skip)]
+    has_ended_period: bool,
+}
+
+impl Record for Lineage {
+    const KIND: &str = "lineage";
+}
+
+impl Lineage {
+    pub(super) fn from_records(rows: &[RecordRow]) -> Self {
+        Self::restore(rows).next().map(|(_, lineage)| lineage).unwrap_or_default()
+    }
+
+    /// Passes the sites with which the room is shared now to [`Access::update`].
+    pub(super) fn update_access(
+        &mut self,
+        shared: &BTreeSet<Box<str>>,
+        present: Present,
+        role_of: impl Fn(&str) -> Role,
+        info: &RoomInfo,
+    ) {
+        self.update_hubs(shared, info.site());
+        let gone = self.access.periods().filter(|(site, _)| self.hubs.get(*site) == Some(&true));
+        self.departed = gone.map(|(_, period)| period).chain(self.departed).min_by_key(|period| period.head);
+        self.doubts.retain(|site, _| shared.contains(site));
+        self.has_ended_period |= self.access.periods().any(|(site, _)| !shared.contains(site));
+        self.access.update(shared, present, role_of);
+        let shares = info.shares();
+        self.access.update_source(!shares.is_copy() || shares.source().is_some(), present.head);
+        if !self.access.knows_local_entries() && shares.is_copy() && info.config().owners.all_sites {
+            // Release 0.3.0 has moved this room to the hub.
+            let starts = self.access.periods().map(|(_, period)| period).chain(self.departed).map(|period| period.head);
+            self.access.keep_local(starts.fold(shares.confirmed_through().unwrap_or_default(), Seq::min));
+        }
+    }
+
+    /// Whether a site's period has ended since the last call.
+    pub(super) fn take_ended_period(&mut self) -> bool {
+        std::mem::take(&mut self.has_ended_period)
+    }
+
+    /// Returns true once for a record whose periods ignore the room's members.
+    pub(super) fn take_unrecorded_exclusions(&mut self) -> bool {
+        !std::mem::replace(&mut self.counts_members, true)
+    }
+
+    /// See [`Access::confirm`].
+    pub(super) fn confirm(&mut self, site: &str, since: UnixMs) {
+        if self.access.confirm(site, since) {
+            self.doubts.remove(site);
+        }
+    }
+
+    /// Records that the room withholds recovered messages from a site only because neither knows when its period began.
+    pub(super) fn withhold(&mut self, site: &str, now: UnixMs) {
+        if self.was_recovered && !self.doubts.contains_key(site) {
+            self.doubts.insert(site.into(), Doubt::Withheld(now));
+            self.has_changed = true;
+        }
+    }
+
+    pub(super) fn withheld_at(&self, peer: &BareJid) -> Option<UnixMs> {
+        match self.doubts.get(peer.domain().as_str())? {
+            Doubt::Withheld(at) => Some(*at),
+            Doubt::Released => None,
+        }
+    }
+
+    /// Records the administrator's decision that the sites `released` may have the recovered messages from
+    /// before their periods.
+    pub(super) fn on_recovery(&mut self, released: &BTreeSet<Box<str>>) {
+        for site in released.iter().filter(|site| self.access.period(site).is_some()) {
+            self.doubts.insert(site.clone(), Doubt::Released);
+        }
+        self.was_recovered = true;
+        self.has_changed = true;
+    }
+
+    pub(super) fn was_recovered(&self) -> bool {
+        self.was_recovered
+    }
+
+    pub(super) fn is_released(&self, site: &str) -> bool {
+        self.doubts.get(site) == Some(&Doubt::Released)
+    }
+
+    fn update_hubs(&mut self, permitted: &BTreeSet<Box<str>>, site: &Site) {
+        let hubs = site.peers.values().filter(|peer| peer.subscribe || peer.standby_of().is_some());
+        for hub in hubs.filter(|hub| permitted.contains(&hub.domain)) {
+            self.has_changed |= self.hubs.insert(hub.domain.clone(), false).is_none();
+        }
+        for (hub, has_departed) in &mut self.hubs {
+            *has_departed = is_gone(hub, site);
+        }
+    }
+
+    pub(super) fn is_former_hub(&self, room: &BareJid) -> bool {
+        self.hubs.get(room.domain().as_str()) == Some(&true)
+    }
+
+    /// Whether `new` is on a hub, and `old` on a former one.
+    pub(super) fn replaces_hub(&self, new: &BareJid, old: &BareJid) -> bool {
+        self.is_former_hub(old) && self.hubs.contains_key(new.domain().as_str())
+    }
+
+    /// Gives `site` the period of the departed hub, whose place it has taken on the route to a room's members.
+    pub(super) fn inherit(&mut self, site: &str) {
+        if let Some(departed) = self.departed {
+            self.access.inherit(site, departed);
+        }
+    }
+
+    /// Stores the changes along with a new log entry. Until the log grows, a reload derives the same state, so a quiet
+    /// room writes nothing.
+    pub(super) fn on_append(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
+        if self.epochs.last().map_or(self.access.periods().next().is_some(), |(epoch, _)| *epoch != info.epoch()) {
+            if self.epochs.len() >= MAX_EPOCHS {
+                self.epochs.remove(0);
+            }
+            self.epochs.push((info.epoch(), log.loaded_head()));
+            self.has_changed = true;
+        }
+        self.save_changes(info, outbox);
+    }
+
+    pub(super) fn save_changes(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
+        if std::mem::take(&mut self.has_changed) | self.access.take_changed() {
+            self.audit_start.get_or_insert_default();
+            self.save(info.jid(), outbox);
+        }
+    }
+
+    /// Sets [`AuditStart`] after a load, if an earlier release has federated the room.
+    pub(super) fn adopt_unaudited_past(&mut self, has_peers: bool, log: &RoomLog, now: UnixMs) {
+        if self.audit_start.is_none() && (has_peers || !self.epochs.is_empty()) {
+            self.audit_start = Some(AuditStart { after: log.head(), time: now.max(log.last_at()) });
+            self.has_changed = true;
+        }
+    }
+
+    /// Stores the record along with the first peering. A reload would otherwise take that for an earlier release's.
+    pub(super) fn on_peering(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
+        if self.audit_start.is_none() {
+            self.has_changed = true;
+            self.save_changes(info, outbox);
+        }
+    }
+
+    pub(super) fn audit_start(&self) -> AuditStart {
+        self.audit_start.unwrap_or_default()
+    }
+
+    /// Decodes a sequence id. Returns `None` if it belongs to another room, or to a destroyed room of the same address.
+    /// `acked` is the stored position up to which the holder of the id has acknowledged the log.
+    pub(super) fn locate(&self, info: &RoomInfo, log: &RoomLog, id: &str, acked: Seq) -> Option<Located> {
+        let (epoch, seq) = info.keys().decode(id.trim_end_matches('-'))?;
+        let end_of_epoch = match self.epochs.iter().find(|(later, _)| *later > epoch) {
+            Some((_, before)) => *before,
+            None if epoch == info.epoch() => log.head(),
+            None => log.loaded_head(),
+        };
+        // New entries reuse the positions of lost ones, in an epoch that may be higher or lower. The id of an epoch in
+        // which this log has no entry is intact only if it names the head of that time.
+        let has_no_entries = epoch != info.epoch()
+            && self.epochs.first().is_some_and(|(first, _)| *first < epoch)
+            && self.epochs.iter().all(|(written, _)| *written != epoch);
+        let is_replaced = has_no_entries && acked < seq && seq < end_of_epoch && !id.ends_with('-');
+        Some(if seq > end_of_epoch || is_replaced || epoch > info.epoch() && seq > acked {
+            Located::LostAfter(end_of_epoch)
+        } else if id.ends_with('-') {
+            // The id is that of the first of two stanzas for one entry, such as a nickname change.
+            Located::At(Seq(seq.0.saturating_sub(1)))
+        } else {
+            Located::At(seq)
+        })
+    }
+
+    /// The lowest position after which the log may have been cut, if it is intact up to the position `intact`. A cut is
+    /// followed by a new epoch.
+    pub(super) fn earliest_cut(&self, intact: Seq) -> Option<Seq> {
+        self.epochs.iter().map(|(_, before)| *before).find(|before| *before >= intact)
+    }
+
+    /// The position that the id `h` acknowledges, unless the id is foreign or its entry was lost.
+    pub(super) fn acked_position(&self, info: &RoomInfo, log: &RoomLog, h: &str) -> Option<Seq> {
+        match self.locate(info, log, h, Seq(0))? {
+            Located::At(seq) => Some(seq),
+            Located::LostAfter(_) => None,
+        }
+    }
+
+    /// Returns true only once for each cut, although every peer reveals it.
+    pub(super) fn is_new_cut(&mut self, after: Seq) -> bool {
+        let is_new = self.announced_cut.replace(after) != Some(after);
+        self.has_changed |= is_new;
+        is_new
+    }
+}

@@ -1,0 +1,119 @@
+//! What the room has deleted on purpose. A comparison neither fetches those messages nor counts them as missing.
+//!
+//! Each kind of deletion is one point in time, so the space is bounded. A message from before that point that was really
+//! lost counts as deleted too, because the room cannot tell whether its users have seen it.
+
+use std::time::Duration;
+
+use jid::BareJid;
+use serde::{Deserialize, Serialize};
+use warren_federation::Record;
+use warren_federation::archive::{Archived, site_hash};
+use warren_model::query::Trimmed;
+use warren_model::{RecordRow, UnixMs};
+
+use super::{Pull, Repair, Repairs};
+use crate::federation::admission::Bounds;
+
+/// The room that had this address before.
+#[derive(Debug, Serialize, Deserialize)]
+struct Predecessor {
+    /// None of its messages is newer.
+    destroyed_at: UnixMs,
+}
+
+impl Record for Predecessor {
+    const KIND: &str = "predecessor";
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Deletions {
+    predecessor: Option<Predecessor>,
+    /// As of the latest scan of the log. The trimmer does not tell the room.
+    pub trimmed: Trimmed,
+}
+
+/// The first time after `last`. The time 0 stands for no deletion.
+fn after(last: UnixMs) -> UnixMs {
+    if last == UnixMs(0) { last } else { last.plus(Duration::from_millis(1)) }
+}
+
+impl Deletions {
+    pub(super) fn restore(rows: &[RecordRow]) -> Self {
+        Self { predecessor: Predecessor::restore(rows).next().map(|(_, it)| it), trimmed: Trimmed::default() }
+    }
+
+    fn created_at(&self) -> UnixMs {
+        after(self.predecessor.as_ref().map(|it| it.destroyed_at).unwrap_or_default())
+    }
+
+    /// The time from which the room has deleted no message, as far as it knows without reading its log.
+    pub(super) fn kept_since(&self) -> UnixMs {
+        self.created_at().max(after(self.trimmed.newest))
+    }
+}
+
+impl Repairs {
+    /// Whether an earlier room at this address was destroyed.
+    pub(in crate::federation) fn follows_destruction(&self) -> bool {
+        self.deletions.predecessor.is_some()
+    }
+}
+
+impl Repair<'_> {
+    /// Called when the room is created at the address of a destroyed one.
+    pub(crate) fn record_predecessor(&mut self, destroyed_at: UnixMs) {
+        let predecessor = Predecessor { destroyed_at };
+        predecessor.save(self.room.info.jid(), &mut self.room.outbox);
+        self.repairs().deletions.predecessor = Some(predecessor);
+    }
+
+    /// The time of the oldest message that retention has kept, or would keep. It needs the index.
+    fn retained_since(&self) -> UnixMs {
+        let trimmed = self.room.peer_features.repairs.deletions.trimmed.newest;
+        self.archive_cutoff().unwrap_or_default().max(after(trimmed.max(self.archive_index().omitted_through)))
+    }
+
+    /// An administrator who trusts a source for a recovery also asks for the messages of a destroyed room.
+    fn created_at(&self, source: &BareJid, pull: &Pull) -> UnixMs {
+        let is_requested = pull.is_called() && self.is_trusted_source(source);
+        if is_requested { UnixMs(0) } else { self.room.peer_features.repairs.deletions.created_at() }
+    }
+
+    /// The time of the oldest message that the room would take from `source`.
+    pub(super) fn wanted_since(&self, source: &BareJid, pull: &Pull) -> UnixMs {
+        self.retained_since().max(self.created_at(source, pull))
+    }
+
+    /// Release 0.3.0 also serves what its room had logged before it moved to the hub. The room was certainly shared when
+    /// the oldest message was written that has arrived in sequence, or that is from another site.
+    fn shared_since(&self, source: &BareJid) -> UnixMs {
+        let info = &self.room.info;
+        let domain = source.domain().as_str();
+        let is_current = self.room.federation.peering(source).is_some_and(|it| it.extensions.audit.is_some());
+        let is_released = info.site().recovery.as_ref().is_some_and(|recovery| recovery.released.contains(domain));
+        let may_be_origin = info.config().owners.all_sites
+            && !info.is_declared()
+            && !self.topology().is_relaying_source(source)
+            && self.room.peer_features.offers.moved_from().is_none_or(|room| room == source);
+        if is_current || is_released || !may_be_origin {
+            return UnixMs(0);
+        }
+        let site = site_hash(source);
+        let mut entries = self.archive_index().iter();
+        entries
+            .find(|(_, item)| !item.is_recovered || item.site != site)
+            .map_or(UnixMs(u64::MAX), |((time, _), _)| *time)
+    }
+
+    pub(super) fn bounds_for(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> Bounds {
+        let logged = self.room.federation.seen.find(&entry.id, Some(&entry.by));
+        Bounds {
+            is_trusted: self.is_trusted_source(source) || entry.time < pull.trusted_before(self.now.wall),
+            retained_since: self.retained_since(),
+            was_trimmed: logged.is_some_and(|(_, it)| it.seq < self.room.peer_features.repairs.deletions.trimmed.low),
+            created_at: self.created_at(source, pull),
+            shared_since: self.shared_since(source),
+        }
+    }
+}

@@ -1,0 +1,257 @@
+//! The steps in which sites delete or withhold messages on purpose, and the checks that belong to them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use warren_model::{Affiliation, ClientsConfig, PeerConfig, PeerRooms, Retention, RoomConfig, ServiceConfig, Vouch};
+use warren_node::admin::{Command, RoomCommand};
+use warren_node::{Input, Node};
+use warren_xmpp::ns;
+
+use super::fleet::{Fleet, number_of};
+use super::oracle::{Failure, fail};
+use super::plan::{Cause, Shape};
+use crate::trees::world::{domain, room};
+
+/// Outlasts the delivery of an offer and the join that follows it.
+const SETTLE_SECONDS: u64 = 30;
+
+#[derive(Default)]
+pub struct Deliberate {
+    has_pages: bool,
+    is_members_only: bool,
+    interruption: Option<Cause>,
+    retention: BTreeMap<usize, u32>,
+    /// The messages that each site has deleted.
+    deleted: BTreeSet<(usize, usize)>,
+    /// The messages that each site must never get.
+    withheld: BTreeSet<(usize, usize)>,
+    /// The messages that some site may lack.
+    doubtful: BTreeSet<usize>,
+    /// A site has missed a withdrawal or a destruction, and learns of it at an unknown time.
+    is_unsettled: bool,
+}
+
+fn accounts_of(site: usize) -> String {
+    format!("direct.s{site}.lit")
+}
+
+impl Deliberate {
+    /// Adds the settings that the steps so far have made to the configuration of `site`.
+    pub fn adapt(
+        &self,
+        shape: Shape,
+        site: usize,
+        service: &mut ServiceConfig,
+        peers: &mut [PeerConfig],
+        config: &mut RoomConfig,
+    ) {
+        let last = shape.sites() - 1;
+        if let Some(retention) = self.retention_of(site) {
+            service.retention = retention;
+            config.retention = retention;
+        }
+        if self.has_pages {
+            service.home_domains.insert(accounts_of(site).into());
+            service.clients.insert(ClientsConfig::new(accounts_of(site).as_str())).notifications.web_push = true;
+        }
+        for peer in peers.iter_mut() {
+            if let Vouch::Domains(domains) = &mut peer.vouch {
+                domains.extend(self.has_pages.then(|| peer.domain.replace("rooms.", "direct.").into()));
+            }
+            if site == 0 && *peer.domain == *domain(last) {
+                peer.suspended = self.interruption == Some(Cause::Suspension);
+                if self.interruption == Some(Cause::PeerList) {
+                    peer.rooms = PeerRooms::Listed;
+                }
+            }
+        }
+        config.members_only = self.is_members_only;
+        config.password = (self.interruption == Some(Cause::Password)).then(|| "secret".into());
+        for member in (0..=last).filter(|member| *member != last || self.interruption != Some(Cause::LastMember)) {
+            let absent = self.has_pages.then(|| format!("absent@{}", accounts_of(member)));
+            let present = self.is_members_only.then(|| format!("u0@s{member}.lit"));
+            let members = absent.into_iter().chain(present).map(|user| (user.parse().unwrap(), Affiliation::Member));
+            config.affiliations.extend(members);
+        }
+    }
+
+    fn retention_of(&self, site: usize) -> Option<Retention> {
+        Some(Retention { max_messages: Some(*self.retention.get(&site)?), max_age: None, max_bytes: None })
+    }
+
+    pub fn headers_of(&self, number: usize) -> String {
+        let urgent = format!("<headers xmlns='{}'><header name='Urgency'>high</header></headers>", ns::SHIM);
+        if self.has_pages && number.is_multiple_of(3) { urgent } else { String::new() }
+    }
+
+    pub fn on_written(&mut self, number: usize) {
+        self.doubtful.extend(self.is_unsettled.then_some(number));
+    }
+
+    pub fn has_deleted(&self, site: usize, number: usize) -> bool {
+        self.deleted.contains(&(site, number))
+    }
+
+    pub fn deleted_on(&self, site: usize) -> impl Iterator<Item = usize> {
+        self.deleted.iter().filter(move |(other, _)| *other == site).map(|(_, number)| *number)
+    }
+
+    /// Whether any site has deleted the message.
+    pub fn may_be_gone(&self, number: usize) -> bool {
+        self.deleted.iter().any(|(_, other)| *other == number)
+    }
+
+    pub fn is_withheld(&self, site: usize, number: usize) -> bool {
+        self.withheld.contains(&(site, number))
+    }
+
+    pub fn is_doubtful(&self, number: usize) -> bool {
+        self.doubtful.contains(&number)
+    }
+
+    pub fn has_doubts(&self) -> bool {
+        !self.doubtful.is_empty()
+    }
+}
+
+impl Fleet {
+    fn numbers_on(&mut self, site: usize) -> BTreeSet<usize> {
+        self.stored(site).into_iter().map(|(number, _)| number).collect()
+    }
+
+    fn configure_all(&mut self) {
+        (0..self.shape.sites()).rev().for_each(|site| self.configure(site));
+        self.wait(SETTLE_SECONDS);
+    }
+
+    /// A node pages nobody until it has read the blocklists.
+    pub fn read_accounts(&mut self, site: usize) {
+        if self.deliberate.has_pages {
+            self.network.handle(site, Input::Blocklists(Arc::default()));
+        }
+    }
+
+    pub fn enable_pages(&mut self) {
+        self.deliberate.has_pages = true;
+        self.configure_all();
+    }
+
+    pub fn set_retention(&mut self, site: usize, max: u32) {
+        self.deliberate.retention.insert(site, max);
+        self.configure(site);
+    }
+
+    pub fn trim(&mut self) {
+        for site in 0..self.shape.sites() {
+            let Some(retention) = self.deliberate.retention_of(site) else { continue };
+            let before = self.numbers_on(site);
+            self.network.on(site, |memory, now| memory.trim(&room(site), &retention, now));
+            let after = self.numbers_on(site);
+            self.deliberate.deleted.extend(before.difference(&after).map(|number| (site, *number)));
+        }
+    }
+
+    /// A message that has not reached every site before a withdrawal may reach site 0 during it.
+    fn doubt_undelivered(&mut self) {
+        for site in 0..self.shape.sites() {
+            let arrived: BTreeSet<_> =
+                self.numbers_on(site).into_iter().chain(self.deliberate.deleted_on(site)).collect();
+            self.deliberate.doubtful.extend(self.written.keys().filter(|number| !arrived.contains(number)));
+        }
+        let is_joining = |node: &Node| node.peerings().any(|peering| !peering.reason.to_string().is_empty());
+        self.deliberate.is_unsettled |=
+            !self.network.outages.is_empty() || self.network.sites.iter().any(|site| site.nodes().any(is_joining));
+    }
+
+    pub fn interrupt(&mut self, cause: Cause, first: usize) {
+        self.doubt_undelivered();
+        if cause == Cause::LastMember && !std::mem::replace(&mut self.deliberate.is_members_only, true) {
+            self.configure_all();
+        }
+        let was_unsettled = std::mem::replace(&mut self.deliberate.is_unsettled, true);
+        self.deliberate.interruption = Some(cause);
+        if cause == Cause::DeletedResource {
+            self.network.on(0, |site, now| site.retain(&room(0), now));
+        } else {
+            self.configure(0);
+        }
+        self.wait(SETTLE_SECONDS);
+        // The last two messages are the join history when the room is shared again.
+        for number in first..first + 4 {
+            self.write(0, number, None);
+            self.wait(1);
+        }
+        let last = self.shape.sites() - 1;
+        // A standby may have the whole archive.
+        let first_ship = if self.shape == Shape::Standby { 2 } else { 1 };
+        let outsiders = if matches!(cause, Cause::Password | Cause::DeletedResource) { first_ship } else { last };
+        self.deliberate.withheld.extend((outsiders..=last).flat_map(|site| [(site, first), (site, first + 1)]));
+        self.deliberate.interruption = None;
+        self.configure(0);
+        self.wait(SETTLE_SECONDS);
+        self.deliberate.is_unsettled = was_unsettled;
+    }
+
+    pub fn destroy(&mut self) {
+        // The copies of a private room do not follow a new room at its address.
+        if self.deliberate.is_members_only {
+            return;
+        }
+        self.doubt_undelivered();
+        let destroyed = self.numbers_on(0);
+        self.deliberate.deleted.extend(destroyed.into_iter().map(|number| (0, number)));
+        self.network.on(0, |site, now| site.declare(&room(0), None, now));
+        self.wait(5);
+        self.configure(0);
+        self.join(0);
+        self.wait(SETTLE_SECONDS);
+    }
+
+    pub fn check_deliberate(&mut self) -> Result<(), Failure> {
+        for site in 0..self.shape.sites() {
+            let carried = self.network.carried_to[site].iter().filter_map(|it| number_of(it.head.id.as_deref()));
+            let carried: Vec<_> = carried.collect();
+            let stored = self.numbers_on(site);
+            let mut received =
+                carried.into_iter().chain(stored.iter().copied()).chain(self.deliberate.deleted_on(site));
+            if let Some(number) = received.find(|number| self.deliberate.is_withheld(site, *number)) {
+                return fail("message leaked", format!("m{number} on site {site}"));
+            }
+            if let Some(number) = stored.iter().find(|number| self.deliberate.has_deleted(site, **number)) {
+                return fail("deleted message returned", format!("m{number} on site {site}"));
+            }
+            let mut pages = BTreeSet::new();
+            let first_attempts = self.network.sites[site].pushes.iter().map(|push| &push.notification);
+            for page in first_attempts.filter(|it| it.is_urgent && it.attempt == 1) {
+                if !pages.insert(&page.text) && !self.restarts.contains(&site) {
+                    return fail("message paged twice", format!("{} on site {site}", page.text));
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs `peer check` on every site of a fleet that has lost nothing, which must find nothing.
+    pub fn check_after_audit(&mut self) -> Result<(), Failure> {
+        if !self.losses.is_empty() || self.recoveries > 0 {
+            return Ok(());
+        }
+        for site in 0..self.shape.sites() {
+            for peer in self.peers_of(site) {
+                self.network.admin(site, Command::Room(room(site), RoomCommand::Audit(domain(peer)))).unwrap();
+            }
+        }
+        self.wait(120);
+        for node in self.network.sites.iter().flat_map(warren_testkit::memory::MemorySite::nodes) {
+            let mut peerings = node.peerings();
+            if let Some(peering) = peerings.find(|it| it.archive.missing > 0 || it.archive.is_peer_incomplete) {
+                return fail("false alarm", format!("{peering:?}"));
+            }
+            if let Some(peering) = node.peerings().find(|it| it.gap.is_some()) {
+                return fail("false gap", format!("{peering:?}"));
+            }
+        }
+        self.check_deliberate()
+    }
+}
