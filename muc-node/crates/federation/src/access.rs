@@ -1,7 +1,7 @@
 //! May this site have this log entry? (docs/internals/design/0030-access.md)
 //!
 //! [`Access`] stores the *periods* in which a room was shared with each site. The room calls [`Access::update`] with the
-//! sites that it is shared with now, and never says why that has changed. A peer's list of rooms, the removal of a
+//! sites that it is shared with now, without the reason for a change. A peer's list of rooms, the removal of a
 //! site's last member, a password, a deleted resource and a revocation therefore all have the same effect.
 //!
 //! [`Reader::permit`] has the rule. It returns a [`Permit`], which nothing else can create. The functions that serialise

@@ -31,7 +31,7 @@ impl Tombstone {
     /// How long the address stays reserved.
     pub const LIFETIME: Duration = Duration::from_hours(24);
 
-    /// Who has caused the destruction.
+    /// The class whose limit applies to this tombstone.
     pub fn class(&self) -> TombstoneClass {
         match self.owner_hash {
             None => TombstoneClass::Administrator,
@@ -46,7 +46,7 @@ impl Tombstone {
     }
 }
 
-/// Who has destroyed a room. The store limits each class separately, so that none displaces another.
+/// The cause of a destruction. The store limits each class separately, so that none displaces another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TombstoneClass {
     /// An administrator, or the deletion of a `FederatedRoom`.

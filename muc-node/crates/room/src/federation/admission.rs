@@ -63,7 +63,7 @@ pub(super) enum Kind<'a> {
     Message,
     Subject,
     Moderation(&'a Moderation),
-    /// What is left of a removed or erased entry.
+    /// The placeholder for a removed or erased entry.
     Tombstone,
 }
 

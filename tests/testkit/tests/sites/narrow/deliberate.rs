@@ -125,7 +125,7 @@ impl Fleet {
         self.wait(SETTLE_SECONDS);
     }
 
-    /// A node pages nobody until it has read the blocklists.
+    /// A node sends no urgent notification until it has read the blocklists.
     pub fn read_accounts(&mut self, site: usize) {
         if self.deliberate.has_pages {
             self.network.handle(site, Input::Blocklists(Arc::default()));
