@@ -372,6 +372,11 @@ impl Access {
         self.current.get(site).copied()
     }
 
+    /// Whether the room has ever stopped being shared with the site.
+    pub fn has_ended_period(&self, site: &str) -> bool {
+        self.ended.contains_key(site)
+    }
+
     /// The sites with which the room is shared now.
     pub fn periods(&self) -> impl Iterator<Item = (&str, Period)> {
         self.current.iter().map(|(site, period)| (&**site, *period))

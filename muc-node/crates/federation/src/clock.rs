@@ -9,12 +9,12 @@ use warren_xmpp::ChildRef;
 pub const DELAY_THRESHOLD: Duration = Duration::from_secs(10);
 
 /// How far a peer's clock may be ahead of the local one.
-const MAX_CLOCK_SKEW: Duration = Duration::from_mins(2);
+pub const MAX_CLOCK_SKEW: Duration = Duration::from_mins(2);
 
 /// A smaller offset counts as none.
 const MIN_OFFSET_MS: u64 = 2000;
 /// A timestamp that deviates by more than this, beyond the link's delay, starts a measurement.
-const TOLERANCE: Duration = Duration::from_secs(5);
+pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
 /// The interval at which a known offset is measured again, in multiples of `ackTimeout`.
 const REPEAT_INTERVAL_TIMEOUTS: u32 = 30;
 
@@ -61,7 +61,7 @@ impl PeerClock {
     /// Whether the known offset and an ordinary delay explain the peer's time in a new stanza.
     pub fn explains(self, time: UnixMs, timers: PeerTimers, now: UnixMs) -> bool {
         let time = self.to_local(time);
-        time.since(now) <= TOLERANCE && now.since(time) <= timers.ack_timeout.max(DELAY_THRESHOLD)
+        time.since(now) <= CLOCK_TOLERANCE && now.since(time) <= timers.ack_timeout.max(DELAY_THRESHOLD)
     }
 
     /// Records that the peer's clock showed `time` between the local times `sent` and `now`. The result is the smallest

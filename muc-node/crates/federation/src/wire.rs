@@ -71,6 +71,8 @@ pub struct Fmuc {
     pub replica: bool,
     /// The sender stays joined while it has no occupants.
     pub always: bool,
+    /// The sender prefers another upstream room.
+    pub is_fallback: bool,
     /// The sender requests the whole archive, including the messages of its own users.
     pub wants_full_archive: bool,
     /// With `<resumed/>`, the first value of [`Announcement::Total`].
@@ -173,6 +175,7 @@ impl Fmuc {
                     parsed.extensions = Extensions::read(&child);
                     parsed.replica = text("mode").as_deref() == Some("replica");
                     parsed.always = text("always").as_deref() == Some("true");
+                    parsed.is_fallback = text("fallback").as_deref() == Some("true");
                     parsed.wants_full_archive = text("all").as_deref() == Some("true");
                 }
                 ("resumed", ns::WARREN_FMUC) => parsed.extensions = Extensions::read(&child),

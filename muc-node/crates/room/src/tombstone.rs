@@ -5,7 +5,6 @@ use std::fmt::Write as _;
 use bytes::Bytes;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
-use warren_federation::is_plausible_timestamp;
 use warren_model::UnixMs;
 use warren_model::rows::Tombstone;
 use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, error_reply, ns};
@@ -17,10 +16,7 @@ use crate::room::Room;
 /// `None` for an administrator.
 pub(crate) fn new(room: &Room, owner: Option<&BareJid>, alternate: Option<&BareJid>) -> Tombstone {
     let jid = room.info.jid();
-    // The clock of another site can be ahead. A later room recognises this room's messages by their time.
-    let times = room.log.history().iter().map(|logged| logged.row.sent_at);
-    let now = room.outbox.now().wall;
-    let destroyed_at = times.filter(|time| is_plausible_timestamp(room.outbox.now(), *time)).fold(now, UnixMs::max);
+    let destroyed_at = room.outbox.now().wall;
     let owner_hash = owner.map(|owner| owner_hash(jid, destroyed_at, owner));
     Tombstone { jid: jid.clone(), destroyed_at, alternate: alternate.cloned(), owner_hash }
 }

@@ -16,8 +16,8 @@ use fleet::Fleet;
 use oracle::{Excuse, Failure};
 use plan::Plan;
 
-/// Shrinking takes a hundred runs, and the first few failures usually show every cause.
-const MAX_SHRUNK_FAILURES: usize = 8;
+/// Shrinking takes a hundred runs, and the first few failures of a kind usually show every cause.
+const MAX_SHRUNK_FAILURES: usize = 4;
 
 fn run(plan: &Plan, is_traced: bool) -> Result<Vec<Excuse>, Failure> {
     let judge = || {
@@ -42,7 +42,7 @@ fn every_site_ends_with_what_any_site_has_kept() {
             Ok(used) => used.into_iter().for_each(|excuse| *excuses.entry(excuse).or_default() += 1),
             Err(Failure { kind, .. }) => {
                 failures.entry(kind).or_default().push(seed);
-                if failures.values().flatten().count() <= MAX_SHRUNK_FAILURES {
+                if failures[kind].len() <= MAX_SHRUNK_FAILURES {
                     let short = plan.shrink(|plan| run(plan, false).is_err_and(|it| it.kind == kind));
                     println!("seed {seed}: {:?}\n{short:?}", run(&short, count == 1));
                 }

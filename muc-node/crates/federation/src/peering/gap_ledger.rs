@@ -232,6 +232,13 @@ impl GapLedger<'_> {
         }
     }
 
+    /// Called when the peer has replaced a destroyed room. Not even a restore makes it need the earlier entries.
+    pub fn restart_acknowledgements(&mut self, outbox: &mut impl Writer) {
+        if self.gaps.acked_since.take().is_some() {
+            self.gaps.save(&self.row.peer, outbox);
+        }
+    }
+
     /// Takes the gap whose notice is due at `now`.
     pub fn take_due_gap(&mut self, direction: GapDirection, now: Duration, outbox: &mut impl Writer) -> Option<Gap> {
         let gap = self.gaps.directions[direction as usize].take_due(now)?;

@@ -84,4 +84,6 @@ pub(super) struct PeerOptions {
     pub wants_full_archive: bool,
     /// Upstream side: the peer was not joined before its latest join, so no backlog had been kept for it.
     pub joined_from_idle: bool,
+    /// Upstream side: the peer prefers another upstream room.
+    pub is_fallback: bool,
 }

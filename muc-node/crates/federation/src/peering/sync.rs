@@ -24,6 +24,8 @@ pub struct JoinRequest {
     pub replica: bool,
     /// The peer stays joined while it has no occupants.
     pub always: bool,
+    /// The peer prefers another upstream room.
+    pub is_fallback: bool,
     /// The peer receives the whole archive.
     pub wants_full_archive: bool,
     pub session: Option<RoomInstance>,
@@ -138,6 +140,7 @@ impl<S: Default> Peering<S> {
         self.options.joined_from_idle = self.row.state == PeeringState::Idle;
         self.row.direction = Direction::Downlink;
         self.row.flavour = join.flavour;
+        self.options.is_fallback = join.is_fallback;
         self.numbering.adopt_number(join.number);
         (self.options.replica, self.receive.last_forwarded_id) = (join.replica, None);
         (self.options.always_joined, self.options.wants_full_archive) = (join.always, join.wants_full_archive);
@@ -160,6 +163,11 @@ impl<S: Default> Peering<S> {
         self.row.rx_last.clone()
     }
 
+    /// Upstream side: see [`JoinRequest::is_fallback`].
+    pub fn joined_as_fallback(&self) -> bool {
+        self.row.direction == Direction::Downlink && self.options.is_fallback
+    }
+
     /// Whether the peer was not joined before its latest join, so that no backlog had been kept for it.
     pub fn joined_from_idle(&self) -> bool {
         self.options.joined_from_idle
@@ -168,8 +176,13 @@ impl<S: Default> Peering<S> {
     /// Downstream side: whether a response with this session shows that the upstream room was replaced by an empty one
     /// during an outage. Messages that it had not yet passed on are then lost.
     pub fn has_lost_its_data(&self, session: Option<RoomInstance>) -> bool {
+        self.reconnect.lost_since.is_some() && self.is_replaced_by(session)
+    }
+
+    /// Whether the peer has had another session than this one.
+    pub fn is_replaced_by(&self, session: Option<RoomInstance>) -> bool {
         let known = self.roster.pending_session.or(self.row.peer_session).filter(|known| *known != PLAIN_SESSION);
-        self.reconnect.lost_since.is_some() && known.is_some() && known != session
+        known.is_some() && known != session
     }
 
     /// Whether the peer's subject replaces this room's subject even if it is older. `seq` is the log position of this

@@ -36,6 +36,9 @@ pub struct SiteTerms {
     pub requires: Version,
     /// The site may read the messages after this time.
     pub since: UnixMs,
+    /// That time follows a withdrawal or a destruction, and not only a loss of the hub's data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_deliberate: bool,
     /// The effect of the site's moderators.
     pub remote: RemotePolicy,
 }
@@ -56,6 +59,7 @@ impl Delegation {
                 .attr("jid", &**domain)
                 .attr("requires", terms.requires.to_string())
                 .attr("since", terms.since.0.to_string())
+                .attr_opt("deliberate", terms.is_deliberate.then_some("true"))
                 .attr_opt("kick", (terms.remote.kick == RemoteKick::Ignore).then_some("ignore"))
                 .attr_opt("moderation", moderation.map(|(_, name)| name))
         });
@@ -75,8 +79,8 @@ impl Delegation {
                 };
                 let requires = item.attr("requires")?.parse().ok()?;
                 let since = UnixMs(item.attr("since")?.parse().ok()?);
-                self.sites
-                    .insert(read_address(item, "jid")?.domain().as_str().into(), SiteTerms { requires, since, remote });
+                let terms = SiteTerms { requires, since, is_deliberate: item.attr("deliberate").is_some(), remote };
+                self.sites.insert(read_address(item, "jid")?.domain().as_str().into(), terms);
             }
             "service-ban" => self.bans.extend([read_address(item, "jid")?]),
             _ => {

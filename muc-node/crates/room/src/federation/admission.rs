@@ -35,8 +35,13 @@ pub(super) struct Candidate<'a> {
 
 #[derive(Clone, Copy)]
 pub(super) enum Route {
-    /// The peering's sequence, or an early copy. `is_declined` is the verdict of a private conversation's recipient.
-    Live { is_declined: bool },
+    /// The peering's sequence, or an early copy.
+    Live {
+        /// The verdict of a private conversation's recipient.
+        is_declined: bool,
+        /// If the message is from a backlog: when it was written, by this site's clock.
+        delayed_since: Option<UnixMs>,
+    },
     /// The primary room has sent back a message that this replica has already checked.
     Reflection,
     /// A comparison of archives.
@@ -69,8 +74,10 @@ pub(super) enum Kind<'a> {
 
 /// Returns the first reason for which the room refuses the message.
 pub(super) fn admit(room: &Room, message: &Candidate<'_>) -> Result<(), Refusal> {
-    if let Route::Comparison(bounds) = message.route {
-        check_age(room, message, bounds)?;
+    match message.route {
+        Route::Comparison(bounds) => check_age(room, message, bounds)?,
+        Route::Live { delayed_since: Some(time), .. } => refuse_if(predates_room(room, time), Refusal::Destroyed)?,
+        Route::Live { .. } | Route::Reflection => {}
     }
     // The erasure comes first, because the room would otherwise hold the message of an author who is not vouched for.
     refuse_if(is_erased(room, message), Refusal::Erased)?;
@@ -106,6 +113,13 @@ fn check_age(room: &Room, message: &Candidate<'_>, bounds: Bounds) -> Result<(),
     refuse_if(is_from_peer && time < bounds.shared_since, Refusal::Unshared)
 }
 
+/// Only at the root does a destruction end the room's archive. Any other room still relays for the sites around it.
+fn predates_room(room: &Room, written_at: UnixMs) -> bool {
+    Some(written_at) < room.federation.lineage.destroyed_at
+        && room.info.policy().uplink_candidates().next().is_none()
+        && room.federation.conversation.is_none()
+}
+
 fn is_erased(room: &Room, message: &Candidate<'_>) -> bool {
     let erasures = &room.peer_features.erasures;
     message.author.is_some_and(|author| match (message.route, message.kind) {
@@ -119,7 +133,7 @@ fn is_erased(room: &Room, message: &Candidate<'_>) -> bool {
 fn is_declined(room: &Room, message: &Candidate<'_>) -> bool {
     let is_blocked = |author| room.affiliations.iter().any(|member| blocks(&room.info, &member.jid, author));
     match message.route {
-        Route::Live { is_declined } => is_declined,
+        Route::Live { is_declined, .. } => is_declined,
         Route::Reflection => false,
         Route::Comparison(_) => {
             room.federation.conversation.is_some()

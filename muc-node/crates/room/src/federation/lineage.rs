@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_federation::access::{Access, Period, Present, Role};
-use warren_federation::{Record, Site, is_gone};
+use warren_federation::{CLOCK_TOLERANCE, MAX_CLOCK_SKEW, Record, Site, is_gone};
 use warren_model::{Epoch, RecordRow, Seq, UnixMs};
 
 use crate::state::{Outbox, RoomInfo, RoomLog};
@@ -44,6 +44,9 @@ pub(super) enum Located {
 pub(super) struct Lineage {
     #[serde(flatten)]
     pub access: Access,
+    /// When an earlier room at this address was destroyed, with a margin for clock offsets that are too small to measure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub destroyed_at: Option<UnixMs>,
     /// False in the record of a release before 0.5.0, whose periods ignore the room's members.
     #[serde(default)]
     counts_members: bool,
@@ -101,6 +104,18 @@ impl Lineage {
             let starts = self.access.periods().map(|(_, period)| period).chain(self.departed).map(|period| period.head);
             self.access.keep_local(starts.fold(shares.confirmed_through().unwrap_or_default(), Seq::min));
         }
+    }
+
+    /// Called when the room is created at the address of a destroyed one.
+    pub(super) fn record_predecessor(&mut self, destroyed_at: UnixMs, info: &RoomInfo, outbox: &mut Outbox) {
+        self.destroyed_at = Some(destroyed_at.plus(CLOCK_TOLERANCE).min(outbox.now().wall));
+        self.has_changed = true;
+        self.save_changes(info, outbox);
+    }
+
+    /// The first timestamp that no message of an earlier room can have. An archive has the stamps of all sites' clocks.
+    pub(super) fn first_own_stamp(&self) -> UnixMs {
+        self.destroyed_at.map_or(UnixMs(0), |time| time.plus(MAX_CLOCK_SKEW))
     }
 
     /// Whether a site's period has ended since the last call.

@@ -42,13 +42,13 @@ use jid::{BareJid, Jid};
 use warren_federation::archive::{self, Index, Piece, Response, Signal};
 use warren_federation::{ReadId, Record};
 use warren_model::gcra::Gcra;
+use warren_model::query::Trimmed;
 use warren_model::{Query, QueryResult, RecordRow, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, Stanza, StanzaError};
 
 use announce::Announcer;
 use audit::Audits;
-use deletions::Deletions;
 use maintenance::Maintenance;
 use pull::Pull;
 use serve::Job;
@@ -114,7 +114,8 @@ pub(super) struct Repairs {
     comparisons: BTreeMap<Box<str>, Gcra>,
     announcer: Announcer,
     audits: Audits,
-    deletions: Deletions,
+    /// As of the latest scan of the log. The trimmer does not tell the room.
+    trimmed: Trimmed,
     maintenance: Maintenance,
     reads: BTreeMap<ReadId, Read>,
     last_request: u64,
@@ -124,13 +125,7 @@ pub(super) struct Repairs {
 impl Repairs {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
         let announcer = Announcer::restore(rows).next().map(|(_, announcer)| announcer).unwrap_or_default();
-        Self {
-            pulls: Pull::from_records(rows),
-            announcer,
-            audits: Audits::restore(rows),
-            deletions: Deletions::restore(rows),
-            ..Self::default()
-        }
+        Self { pulls: Pull::from_records(rows), announcer, audits: Audits::restore(rows), ..Self::default() }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {

@@ -37,8 +37,8 @@ async fn hub_recovers_what_may_predate_a_room_s_sharing_only_on_request() -> Res
     for flags in ["", "--trust ship.lit"] {
         let output = hub.run(&format!("recover --wait {flags}")).await;
         assert_eq!(marked(hub, "mess").await, ["shared"]);
-        let report = output.out + &output.err;
-        assert!(report.contains("before the room was shared"), "{report}");
+        assert!(output.code != 0 && output.out.contains("1 room failed"), "{}", output.out);
+        hub.wait_for_finding("status", "before the room was shared").await;
     }
     hub.ok("recover --wait --release ship.lit").await;
     assert_eq!(marked(hub, "mess").await, ["private", "shared"]);

@@ -152,12 +152,15 @@ impl Fleet {
         }
     }
 
-    /// A message that has not reached every site before a withdrawal may reach site 0 during it.
+    /// A message or a removal that has not reached every site before a withdrawal may reach site 0 during it.
     fn doubt_undelivered(&mut self) {
         for site in 0..self.shape.sites() {
             let arrived: BTreeSet<_> =
                 self.numbers_on(site).into_iter().chain(self.deliberate.deleted_on(site)).collect();
             self.deliberate.doubtful.extend(self.written.keys().filter(|number| !arrived.contains(number)));
+            let removed: BTreeSet<_> = self.removals(site).into_iter().collect();
+            let unapplied = self.written.iter().filter(|(number, it)| it.is_removed && !removed.contains(number));
+            self.deliberate.doubtful.extend(unapplied.map(|(number, _)| number));
         }
         let is_joining = |node: &Node| node.peerings().any(|peering| !peering.reason.to_string().is_empty());
         self.deliberate.is_unsettled |=

@@ -18,6 +18,8 @@ use crate::trees::world::{domain, user};
 const ROUND_SECONDS: u64 = 360;
 /// Outlasts the shortest interval between two audits.
 const MAX_ROUNDS: usize = 14;
+/// The administrator first leaves it to the audit to report what a site has not supplied during its absence.
+const PATIENT_ROUNDS: usize = 12;
 
 #[derive(Debug)]
 pub struct Failure {
@@ -80,7 +82,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
     }
     sites.clone().for_each(|site| fleet.perform(Step::Heal(site)));
     let mut result = Ok(());
-    for _ in 0..MAX_ROUNDS {
+    for round in 0..MAX_ROUNDS {
         fleet.wait(ROUND_SECONDS - 60);
         fleet.check_deliberate()?;
         fleet.trim();
@@ -100,7 +102,8 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         if result.is_ok() {
             break;
         }
-        for site in advised {
+        let is_due = |site: &usize| advised.contains(site) || round == PATIENT_ROUNDS && was_cut_short(fleet, *site);
+        for site in sites.clone().filter(is_due).collect::<Vec<_>>() {
             fleet.recover(site, true);
         }
     }
@@ -146,6 +149,12 @@ fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
         || node.lacks_messages()
         || is_incomplete
         || !fleet.withheld_from(site).is_empty()
+}
+
+/// The problem `RecoveryIncomplete` for a site that had not finished when the recovery ended.
+fn was_cut_short(fleet: &Fleet, site: usize) -> bool {
+    let record = node(fleet, site).recovery().filter(|record| record.ended.is_some());
+    record.is_some_and(|record| record.sources.values().any(|source| !source.state.is_final()))
 }
 
 fn may_be_misdated(fleet: &Fleet, site: usize) -> bool {

@@ -168,3 +168,49 @@ fn deleted_entries_of_a_withdrawal_are_no_gap() {
         check(Star, &[&withdrawal[..], &[Say(0, 1), Say(1, 2), Wait(576), Say(0, 4), Isolate(0), Trim]].concat());
     }
 }
+
+#[test]
+fn backlog_brings_no_message_of_a_destroyed_room_back() {
+    check(Standby, &[Say(2, 9), Wait(755), Isolate(2), Destroy]);
+    check(Standby, &[Say(3, 31), Say(1, 33), Wait(229), Isolate(1), Destroy]);
+    check(Candidates, &[Destroy, Say(1, 0), Isolate(3)]);
+    check(Candidates, &[Destroy, Interrupt(DeletedResource, 3008)]);
+}
+
+#[test]
+fn destroyed_message_from_a_fast_clock_is_not_missing() {
+    let messages = [Say(1, 2), Wait(80), Say(3, 3), Say(1, 4), Say(0, 5), Say(0, 8), Wait(114)];
+    check(Candidates, &[&[Skew(1, 90), Skew(3, 90), Isolate(2)][..], &messages, &[Destroy]].concat());
+}
+
+#[test]
+fn message_that_arrives_by_the_preferred_route_is_no_gap() {
+    check(Candidates, &[Retain(1, 3), Isolate(3), Say(0, 0), Say(1, 5), Wait(400_000), Say(2, 10), Wait(291), Trim]);
+    check(Candidates, &[Retain(1, 3), Isolate(3), Interrupt(DeletedResource, 3000), Trim]);
+    let before = [Retain(2, 3), Say(2, 1), Isolate(1), Say(2, 2), Post(0, 3), Heal(2), Wait(47_917)];
+    check(Standby, &[&before[..], &[Trim, Cut(2, 0), Wait(11_607)]].concat());
+}
+
+#[test]
+fn standby_that_has_missed_a_destruction_applies_the_new_room_s_withdrawal() {
+    check(Standby, &[Isolate(0), Destroy, Interrupt(PeerList, 3000)]);
+    check(Standby, &[Cut(1, 0), Destroy, Interrupt(Suspension, 3000)]);
+}
+
+#[test]
+fn entries_that_a_destroyed_room_has_acknowledged_are_no_gap() {
+    let before = [Retain(2, 3), Say(1, 0), Say(1, 6), Wait(24_403), Destroy];
+    check(Candidates, &[&before[..], &[Say(3, 11), Trim, Wait(398), Interrupt(DeletedResource, 3000)]].concat());
+}
+
+#[test]
+fn recovery_that_was_ended_without_its_sources_can_be_repeated() {
+    check(Candidates, &[Rebuild(0), Recover(0), Wait(5678), BackUp(0), Isolate(0), Restore(0), EndRecovery(0)]);
+    let first = [Say(0, 0), Restore(0), Recover(0), Wait(46_333)];
+    check(Star, &[&first[..], &[Isolate(0), Recover(0), Wait(31_298), EndRecovery(0)]].concat());
+}
+
+#[test]
+fn ship_with_a_slow_clock_proves_when_its_period_began() {
+    check(Star, &[Withdraw, Say(0, 0), RestartBehind(2), Say(1, 6), Say(1, 8), Rebuild(0), Say(0, 11), Say(0, 13)]);
+}

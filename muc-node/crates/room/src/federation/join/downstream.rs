@@ -70,6 +70,7 @@ impl Joins<'_> {
                 .attr("mode", mode)
                 .attr("node", self.room.info.instance().to_string())
                 .attr_opt("always", always.then_some("true"))
+                .attr_opt("fallback", self.policy().candidates_preferred_over(peer).next().map(|_| "true"))
                 .attr_opt("all", full_archive.then_some("true"));
             let peering = offered.add_to(peering);
             fmuc = fmuc.child(wire::session_element(self.room.info.instance(), None)).child(peering).child(state);
@@ -138,13 +139,16 @@ impl Joins<'_> {
         if !self.begin_failover(peer, resumed.session) {
             return;
         }
-        if self.room.info.shares().source() == Some(peer)
-            && resumed.follows_destruction
-            && let Some(peering) = self.room.federation.peering(peer).filter(|it| it.has_lost_its_data(resumed.session))
+        if resumed.follows_destruction
+            && let Some(peering) = self.room.federation.peering_mut(peer)
+            && peering.is_replaced_by(resumed.session)
         {
-            // This copy has missed the withdrawal. Its backlog was never in the destroyed room, and is still delivered.
+            peering.gap_ledger().restart_acknowledgements(&mut self.room.outbox);
+            // A copy has missed the withdrawal. The new room refuses the backlog from before the destruction.
             let acked = peering.row().tx_acked;
-            self.room.federation.lineage.access.record_destruction(acked);
+            if self.room.info.shares().source() == Some(peer) {
+                self.room.federation.lineage.access.record_destruction(acked);
+            }
         }
         self.room.resumption().check_response(peer, Some(resumed));
         self.room.resumption().offer_archive_to_rebuilt_relay(peer, resumed, fmuc);

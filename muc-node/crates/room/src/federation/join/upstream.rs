@@ -116,7 +116,7 @@ impl Joins<'_> {
                     "remembers",
                     self.room.resumption().remembered_period().map(|period| period.as_secs().to_string()),
                 )
-                .attr_opt("destroyed", self.room.peer_features.repairs.follows_destruction().then_some("true"))
+                .attr_opt("destroyed", self.room.federation.lineage.destroyed_at.map(|_| "true"))
                 .attr_opt("none", has_nothing.then_some("true"))
                 .attr_opt("complete", start.is_complete.map(|is_complete| is_complete.to_string()));
             self.sender().send_resumed(peer, accepted.add_to(resumed), fmuc, diff.as_ref());
@@ -175,6 +175,7 @@ impl Joins<'_> {
             flavour: if fmuc.peering { Flavour::Warren } else { self.topology().plain_flavour(peer) },
             replica: fmuc.replica,
             always: fmuc.always,
+            is_fallback: fmuc.is_fallback,
             wants_full_archive: Positions::of(self.room, peer).grants_full_archive(fmuc),
             session: fmuc.session,
             number: fmuc.sync,

@@ -115,6 +115,15 @@ impl Audit {
     fn start_by(&mut self, time: Duration) {
         self.starts_at = Some(self.starts_at.map_or(time, |planned| planned.min(time)));
     }
+
+    /// Drops the check that awaits its confirmation, and returns whether there was one. The next check takes over an
+    /// administrator's request, so that `peer check` keeps waiting.
+    fn abandon_check(&mut self) -> bool {
+        let Outgoing::Unconfirmed { check, .. } = self.outgoing else { return false };
+        self.is_mutual |= check.mutual;
+        self.outgoing = Outgoing::Idle;
+        true
+    }
 }
 
 fn is_audited(peering: &Peering) -> bool {
@@ -151,7 +160,7 @@ impl Repairs {
             is_audited: state.peering(peer).is_some_and(|peering| peering.extensions.audit.is_some()),
             is_running: status.is_running || is_checking || audit.is_mutual || self.audits.holes.is_scanning(),
             equal_at: audit.ledger.equal_at,
-            since: self.audited_since(state, peer).max(self.deletions.kept_since()),
+            since: self.audited_since(state, peer).max(self.untrimmed_since()).max(state.lineage.first_own_stamp()),
             is_skipped: audit.is_skipped,
             is_peer_incomplete: audit.ledger.must_check,
             repaired: audit.repaired,
@@ -210,8 +219,8 @@ impl Repair<'_> {
             let limit = audit.started_at.filter(|_| !ledger.must_check && !ledger.must_compare && !ledger.has_removals);
             audit.start_by((now.mono + DELAY_AFTER_SYNC).max(limit.map_or(now.mono, |at| at + MIN_INTERVAL)));
             // The peer may have lost the check, or the data that it describes.
-            if matches!(audit.outgoing, Outgoing::Unconfirmed { .. }) {
-                audit.outgoing = Outgoing::Idle;
+            if audit.abandon_check() && audit.is_mutual {
+                audit.start_by(now.mono);
             }
         });
         self.audits().wake_at(now.mono);
@@ -235,8 +244,7 @@ impl Repair<'_> {
                 audit.ledger.save(peer, &mut self.room.outbox);
             }
             // The confirmation of an earlier check must not count for this erasure.
-            if matches!(audit.outgoing, Outgoing::Unconfirmed { .. }) {
-                audit.outgoing = Outgoing::Idle;
+            if audit.abandon_check() {
                 audit.start_by(self.now.mono);
             }
         }
@@ -255,8 +263,10 @@ impl Repair<'_> {
 
     /// Checks the log for holes, and audits the peers at the site `domain` in both directions.
     pub(crate) fn audit_now(&mut self, domain: &str) -> Impact {
-        let state = &self.room.federation;
-        let peers = state.peerings().filter(|(peer, peering)| peer.domain().as_str() == domain && is_audited(peering));
+        // The audit of a peering that has just been interrupted follows its next sync.
+        let will_be_audited = |it: &Peering| it.extensions.audit.is_some() && it.state() != PeeringState::Idle;
+        let peerings = self.room.federation.peerings();
+        let peers = peerings.filter(|(peer, peering)| peer.domain().as_str() == domain && will_be_audited(peering));
         let peers: Vec<_> = peers.map(|(peer, _)| peer.clone()).collect();
         for peer in &peers {
             self.with_audit(peer, |this, audit| {

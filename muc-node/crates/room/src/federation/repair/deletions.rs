@@ -6,31 +6,17 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use serde::{Deserialize, Serialize};
-use warren_federation::Record;
 use warren_federation::archive::{Archived, site_hash};
-use warren_model::query::Trimmed;
-use warren_model::{RecordRow, UnixMs};
+use warren_model::UnixMs;
 
 use super::{Pull, Repair, Repairs};
 use crate::federation::admission::Bounds;
 
-/// The room that had this address before.
-#[derive(Debug, Serialize, Deserialize)]
-struct Predecessor {
-    /// None of its messages is newer.
-    destroyed_at: UnixMs,
-}
-
-impl Record for Predecessor {
-    const KIND: &str = "predecessor";
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Deletions {
-    predecessor: Option<Predecessor>,
-    /// As of the latest scan of the log. The trimmer does not tell the room.
-    pub trimmed: Trimmed,
+impl Repairs {
+    /// The time from which retention has deleted no message, as of the latest scan of the log.
+    pub(super) fn untrimmed_since(&self) -> UnixMs {
+        after(self.trimmed.newest)
+    }
 }
 
 /// The first time after `last`. The time 0 stands for no deletion.
@@ -38,46 +24,22 @@ fn after(last: UnixMs) -> UnixMs {
     if last == UnixMs(0) { last } else { last.plus(Duration::from_millis(1)) }
 }
 
-impl Deletions {
-    pub(super) fn restore(rows: &[RecordRow]) -> Self {
-        Self { predecessor: Predecessor::restore(rows).next().map(|(_, it)| it), trimmed: Trimmed::default() }
-    }
-
-    fn created_at(&self) -> UnixMs {
-        after(self.predecessor.as_ref().map(|it| it.destroyed_at).unwrap_or_default())
-    }
-
-    /// The time from which the room has deleted no message, as far as it knows without reading its log.
-    pub(super) fn kept_since(&self) -> UnixMs {
-        self.created_at().max(after(self.trimmed.newest))
-    }
-}
-
-impl Repairs {
-    /// Whether an earlier room at this address was destroyed.
-    pub(in crate::federation) fn follows_destruction(&self) -> bool {
-        self.deletions.predecessor.is_some()
-    }
-}
-
 impl Repair<'_> {
     /// Called when the room is created at the address of a destroyed one.
     pub(crate) fn record_predecessor(&mut self, destroyed_at: UnixMs) {
-        let predecessor = Predecessor { destroyed_at };
-        predecessor.save(self.room.info.jid(), &mut self.room.outbox);
-        self.repairs().deletions.predecessor = Some(predecessor);
+        self.room.federation.lineage.record_predecessor(destroyed_at, &self.room.info, &mut self.room.outbox);
     }
 
     /// The time of the oldest message that retention has kept, or would keep. It needs the index.
     fn retained_since(&self) -> UnixMs {
-        let trimmed = self.room.peer_features.repairs.deletions.trimmed.newest;
+        let trimmed = self.room.peer_features.repairs.trimmed.newest;
         self.archive_cutoff().unwrap_or_default().max(after(trimmed.max(self.archive_index().omitted_through)))
     }
 
     /// An administrator who trusts a source for a recovery also asks for the messages of a destroyed room.
     fn created_at(&self, source: &BareJid, pull: &Pull) -> UnixMs {
         let is_requested = pull.is_called() && self.is_trusted_source(source);
-        if is_requested { UnixMs(0) } else { self.room.peer_features.repairs.deletions.created_at() }
+        if is_requested { UnixMs(0) } else { self.room.federation.lineage.first_own_stamp() }
     }
 
     /// The time of the oldest message that the room would take from `source`.
@@ -111,7 +73,7 @@ impl Repair<'_> {
         Bounds {
             is_trusted: self.is_trusted_source(source) || entry.time < pull.trusted_before(self.now.wall),
             retained_since: self.retained_since(),
-            was_trimmed: logged.is_some_and(|(_, it)| it.seq < self.room.peer_features.repairs.deletions.trimmed.low),
+            was_trimmed: logged.is_some_and(|(_, it)| it.seq < self.room.peer_features.repairs.trimmed.low),
             created_at: self.created_at(source, pull),
             shared_since: self.shared_since(source),
         }

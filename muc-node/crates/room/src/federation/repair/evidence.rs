@@ -18,6 +18,8 @@ use super::Repair;
 /// The numbers of messages that a site skips before each proof, oldest first. The source may lack the very oldest, because
 /// of its retention or because it has not recovered them yet, so the steps grow.
 const PROOF_SKIPS: [usize; 4] = [0, 2, 30, 500];
+/// The last proof is that of the first message to arrive.
+const MAX_PROOFS: usize = PROOF_SKIPS.len() + 1;
 
 /// Only a site that has received a message knows both its id and its exact time.
 fn proof((time, key): Point) -> u64 {
@@ -52,8 +54,12 @@ impl Repair<'_> {
     pub(super) fn archive_proofs(&self) -> Vec<u64> {
         let withdrawal = self.room.federation.lineage.access.withdrawals().last();
         let earlier = withdrawal.and_then(|start| self.newest_evidence_before(start));
-        let mut evidence = self.evidence().filter(|(point, _)| Some(*point) > earlier);
-        PROOF_SKIPS.into_iter().filter_map(|skip| evidence.nth(skip)).map(|(point, _)| proof(point)).collect()
+        let latest_period = || self.evidence().filter(|(point, _)| Some(*point) > earlier);
+        let mut by_time = latest_period();
+        let mut points: Vec<_> = PROOF_SKIPS.into_iter().filter_map(|skip| by_time.nth(skip)).collect();
+        // A clock that was behind has misdated later messages, which then seem the oldest and prove nothing.
+        points.extend(latest_period().min_by_key(|(_, seq)| *seq).filter(|first| !points.contains(first)));
+        points.into_iter().map(|(point, _)| proof(point)).collect()
     }
 
     /// For each withdrawal of this copy, the range between the messages before and after it. It depends on no clock of
@@ -74,7 +80,7 @@ impl Repair<'_> {
             return;
         };
         let site = site_hash(peer);
-        let proofs = &proofs[..proofs.len().min(PROOF_SKIPS.len())];
+        let proofs = &proofs[..proofs.len().min(MAX_PROOFS)];
         // A room that has not lost its data knows that the site got its older messages in another way.
         let follows_loss = |item: &Item| item.is_recovered || item.seq > period.head || self.topology().is_promoted();
         let older = self.archive_index().iter().take_while(|((time, _), _)| *time < period.since());

@@ -114,7 +114,7 @@ impl Repair<'_> {
 
     pub(super) fn finish_scan_for_holes(&mut self, trimmed: Trimmed) {
         let repairs = &mut self.room.peer_features.repairs;
-        repairs.deletions.trimmed = trimmed;
+        repairs.trimmed = trimmed;
         let audits = &mut repairs.audits;
         let Some(mut scan) = audits.holes.scan.take() else { return };
         let subject = self.room.log.subject().map(|subject| subject.row.seq);

@@ -122,7 +122,7 @@ impl Repair<'_> {
             }
             // This covers what retention has deleted during the scan. What it deletes later stays in the index.
             (Phase::Scanned, QueryResult::Trimmed(trimmed)) => {
-                repairs.deletions.trimmed = trimmed;
+                repairs.trimmed = trimmed;
                 index.phase = Phase::Ready;
                 // Retention spares the subject.
                 if let Some(subject) = self.room.log.subject().filter(|subject| subject.row.seq < trimmed.low) {

@@ -116,7 +116,8 @@ impl ResumptionSender<'_> {
             }
             self.room.send_control(peer, fmuc);
         }
-        if let Some(peering) = self.room.federation.peering_mut(peer) {
+        // A peer that prefers another upstream room may still get the messages there, and announces the outcome itself.
+        if let Some(peering) = self.room.federation.peering_mut(peer).filter(|it| !it.joined_as_fallback()) {
             peering.gap_ledger().record_gap(GapDirection::Outbound, gap, self.room.outbox);
         }
     }

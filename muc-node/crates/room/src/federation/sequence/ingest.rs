@@ -286,9 +286,12 @@ impl Sequence<'_> {
         let reflected = stanza_id.filter(|_| received.moderation.is_none());
         let reflected = reflected.and_then(|id| self.sender().resolve_reflection(peer, from.resource(), fmuc, id));
         let user = user.filter(|user| user.to_bare() != *peer);
+        let written_at = || self.topology().local_written_at(peer, fmuc, self.now.wall).unwrap_or(sent_at);
+        let delayed_since = received.delay_stamp().map(|_| written_at());
+        let live = Route::Live { is_declined: content.is_none(), delayed_since };
         let candidate = Candidate {
             peer,
-            route: if reflected.is_some() { Route::Reflection } else { Route::Live { is_declined: content.is_none() } },
+            route: if reflected.is_some() { Route::Reflection } else { live },
             kind: match &received.moderation {
                 Some(moderation) => Kind::Moderation(moderation),
                 None if kind == LogKind::Subject => Kind::Subject,
@@ -325,7 +328,7 @@ impl Sequence<'_> {
                 }
                 self.refuse(peer, stanza, fmuc);
             }
-            Refusal::Erased | Refusal::Declined => self.refuse(peer, stanza, fmuc),
+            Refusal::Destroyed | Refusal::Erased | Refusal::Declined => self.refuse(peer, stanza, fmuc),
             // An early copy is held or dropped at its turn.
             _ if fmuc.early.is_some() => return,
             _ => self.hold_or_drop(peer, from, stanza, fmuc, kind),

@@ -39,16 +39,17 @@ impl Sequence<'_> {
         deleted: Option<DeletedBacklog>,
     ) {
         let (mark, (cursor, cursor_at)) = (self.room.outbox.mark(), catchup.cursor());
-        // The peer does not miss what it may not have.
+        // The peer does not miss what it may not have, or what a preferred upstream room will pass on.
+        let relayed_through = self.acked_by_preferred_uplink(peer);
         let sender = self.room.sender();
         let permits = sender.permits();
-        let is_owed = |it: DeletedBacklog| [it.first_seq, it.last_seq].map(|seq| permits.may_have_position(peer, seq));
-        let has_deleted_owed = deleted.map(is_owed).is_some_and(|ends| ends.contains(&true));
-        let withdrawn_through = permits.reader(peer).withdrawn_through().unwrap_or_default();
+        let is_owed = |seq| seq > relayed_through && permits.may_have_position(peer, seq);
+        let has_deleted_owed = deleted.is_some_and(|it| is_owed(it.first_seq) || is_owed(it.last_seq));
+        let owed_after = permits.reader(peer).withdrawn_through().unwrap_or_default().max(relayed_through);
         if let Some(peering) = self.room.federation.peering_mut(peer) {
             let counted =
                 peering.gap_ledger().gap_before_page((cursor, cursor_at), &page, deleted, &mut self.room.outbox);
-            let missing = catchup.gaps(&page).map(|(after, before)| (after.max(withdrawn_through), before));
+            let missing = catchup.gaps(&page).map(|(after, before)| (after.max(owed_after), before));
             let missing = missing.filter(|(after, before)| after.next() < *before);
             let uncounted = peering.has_untracked_gap(missing, &page).then(Gap::default);
             if let Some(gap) = uncounted.or(counted.filter(|_| has_deleted_owed)) {
@@ -87,6 +88,16 @@ impl Sequence<'_> {
         if !catchup.is_throttled_output {
             self.sender().finish_resync(peer);
         }
+    }
+
+    /// If `peer` is a fallback for other upstream rooms: the last position that one of those has acknowledged.
+    fn acked_by_preferred_uplink(&self, peer: &BareJid) -> Seq {
+        let state = &self.room.federation;
+        if !state.has_uplink_to(peer) {
+            return Seq(0);
+        }
+        let preferred = self.policy().candidates_preferred_over(peer).filter_map(|room| state.peering(room));
+        preferred.map(|peering| peering.row().tx_acked).max().unwrap_or_default()
     }
 
     /// Sends a new log entry to a peer that is up to date. If a slow link has fallen too far behind, leaves this entry

@@ -36,10 +36,14 @@ impl PeerFeature<'_, Offers> {
 
     pub(super) fn delegation_for(&self, standby: &BareJid) -> Delegation {
         let info = self.room.info;
+        let lineage = &self.room.federation.lineage;
         let sites = self.offers_to_ships().filter_map(|(copy, offer)| {
             // A suspended site has no period.
-            let since = self.room.federation.lineage.access.period(copy.domain().as_str())?.since();
-            let terms = SiteTerms { requires: offer.narrowed_at, since, remote: info.remote_policy(copy) };
+            let since = lineage.access.period(copy.domain().as_str())?.since();
+            let is_deliberate =
+                lineage.destroyed_at.is_some() || lineage.access.has_ended_period(copy.domain().as_str());
+            let terms =
+                SiteTerms { requires: offer.narrowed_at, since, is_deliberate, remote: info.remote_policy(copy) };
             Some((copy.domain().as_str().into(), terms))
         });
         Delegation {
@@ -57,7 +61,9 @@ impl Sharing<'_> {
         let known = self.room.info.shares().delegation();
         // A rebuilt hub has forgotten when it first admitted each site.
         let is_news = |site: &str, terms: &SiteTerms| {
-            known.and_then(|known| known.sites.get(site)).is_none_or(|old| !is_new_session && terms.since > old.since)
+            known
+                .and_then(|known| known.sites.get(site))
+                .is_none_or(|old| terms.since > old.since && (!is_new_session || terms.is_deliberate))
         };
         let admitted: Vec<_> =
             delegation.into_iter().flat_map(|it| &it.sites).filter(|(site, terms)| is_news(site, terms)).collect();

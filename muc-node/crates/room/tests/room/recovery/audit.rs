@@ -123,6 +123,21 @@ fn deleted_rows_return_within_a_week_and_own_ones_ask_for_a_recovery() {
 }
 
 #[test]
+fn requested_audit_is_repeated_after_a_sync_has_interrupted_it() {
+    let mut fleet = Fleet::audited();
+    fleet.chat(&[HUB], 4);
+    fleet.pass(6);
+    fleet.delete_rows(SHIP, HUB);
+    fleet.sites.offline.insert(SHIP);
+    let command = RoomCommand::Audit(service(SHIP));
+    fleet.sites.act(HUB, |room| room.command(&command).unwrap().1.followed_by(room.complete_reads()));
+    fleet.sites.offline.clear();
+    fleet.restart(SHIP);
+    assert!(!fleet.status(HUB, SHIP).is_running);
+    assert_eq!(fleet.sorted_archive(SHIP), fleet.said);
+}
+
+#[test]
 fn ship_cannot_supply_another_site_s_messages_through_the_audit() {
     let mut fleet = Fleet::audited();
     fleet.chat(&[TUG, SHIP], 8);
