@@ -131,10 +131,11 @@ async fn sites_with_the_same_retention_miss_nothing_after_an_outage() -> Result<
         keep(site, "0", "20").await;
     }
     fleet.cut(HUB, SHIP);
-    write(hub, "ashore", 30).await?;
+    write(hub, "ashore", 25).await?;
     write(ship, "aboard", 6).await?;
+    write(hub, "later", 5).await?;
     fleet.heal(HUB, SHIP);
-    expect_marked(ship, "ashore29").await;
+    expect_marked(ship, "later04").await;
     expect_marked(hub, "aboard05").await;
     tokio::join!(expect_trimmed(hub, 20), expect_trimmed(ship, 20));
     expect_clean_check(ship, "hub").await;

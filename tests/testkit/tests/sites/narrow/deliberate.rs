@@ -9,7 +9,7 @@ use warren_node::{Input, Node};
 use warren_xmpp::ns;
 
 use super::fleet::{Fleet, number_of};
-use super::oracle::{Failure, fail};
+use super::oracle::{Failure, fail, has_file};
 use super::plan::{Cause, Shape};
 use crate::trees::world::{domain, room};
 
@@ -26,6 +26,8 @@ pub struct Deliberate {
     deleted: BTreeSet<(usize, usize)>,
     /// The messages that each site must never get.
     withheld: BTreeSet<(usize, usize)>,
+    /// The messages from before the latest destruction, which site 0 does not miss.
+    destroyed: BTreeSet<usize>,
     /// The messages that some site may lack.
     doubtful: BTreeSet<usize>,
     /// A site has missed a withdrawal or a destruction, and learns of it at an unknown time.
@@ -152,7 +154,7 @@ impl Fleet {
         }
     }
 
-    /// A message or a removal that has not reached every site before a withdrawal may reach site 0 during it.
+    /// A message, a removal or a file that has not reached every site before a withdrawal may reach site 0 during it.
     fn doubt_undelivered(&mut self) {
         for site in 0..self.shape.sites() {
             let arrived: BTreeSet<_> =
@@ -161,6 +163,9 @@ impl Fleet {
             let removed: BTreeSet<_> = self.removals(site).into_iter().collect();
             let unapplied = self.written.iter().filter(|(number, it)| it.is_removed && !removed.contains(number));
             self.deliberate.doubtful.extend(unapplied.map(|(number, _)| number));
+            let posts: Vec<_> = self.written.iter().filter(|(_, it)| it.file.is_some()).map(|(it, _)| *it).collect();
+            let unfetched: Vec<_> = posts.into_iter().filter(|number| !has_file(self, site, *number)).collect();
+            self.deliberate.doubtful.extend(unfetched);
         }
         let is_joining = |node: &Node| node.peerings().any(|peering| !peering.reason.to_string().is_empty());
         self.deliberate.is_unsettled |=
@@ -204,11 +209,32 @@ impl Fleet {
         self.doubt_undelivered();
         let destroyed = self.numbers_on(0);
         self.deliberate.deleted.extend(destroyed.into_iter().map(|number| (0, number)));
+        self.deliberate.destroyed.extend(self.written.keys());
         self.network.on(0, |site, now| site.declare(&room(0), None, now));
         self.wait(5);
         self.configure(0);
         self.join(0);
         self.wait(SETTLE_SECONDS);
+    }
+
+    /// Whether the site has never had a message that it may have, because another site has deleted it too early. An alarm
+    /// is then true.
+    pub fn has_missed_deleted_message(&mut self, site: usize) -> bool {
+        let stored = self.numbers_on(site);
+        let state = &self.deliberate;
+        let mut lacking = self.written.keys().copied().filter(|number| {
+            !stored.contains(number) && !state.has_deleted(site, *number) && !state.is_withheld(site, *number)
+        });
+        lacking.any(|number| state.may_be_gone(number) && (site != 0 || !state.destroyed.contains(&number)))
+    }
+
+    /// Whether the site has had so many later messages that its retention would delete this one.
+    pub fn would_delete(&mut self, site: usize, number: usize) -> bool {
+        let Some(&max) = self.deliberate.retention.get(&site) else { return false };
+        let had: BTreeSet<_> = self.numbers_on(site).into_iter().chain(self.deliberate.deleted_on(site)).collect();
+        let removals = self.removals(site).len();
+        let serial = |number| self.written.get(&number).map(|message| message.serial);
+        had.into_iter().filter(|other| serial(*other) > serial(number)).count() + removals >= max as usize
     }
 
     pub fn check_deliberate(&mut self) -> Result<(), Failure> {
@@ -246,12 +272,13 @@ impl Fleet {
             }
         }
         self.wait(120);
+        let may_have_gap = (0..self.shape.sites()).any(|site| self.has_missed_deleted_message(site));
         for node in self.network.sites.iter().flat_map(warren_testkit::memory::MemorySite::nodes) {
             let mut peerings = node.peerings();
             if let Some(peering) = peerings.find(|it| it.archive.missing > 0 || it.archive.is_peer_incomplete) {
                 return fail("false alarm", format!("{peering:?}"));
             }
-            if let Some(peering) = node.peerings().find(|it| it.gap.is_some()) {
+            if let Some(peering) = node.peerings().find(|it| it.gap.is_some() && !may_have_gap) {
                 return fail("false gap", format!("{peering:?}"));
             }
         }

@@ -30,6 +30,8 @@ pub const SECRETS: [usize; 2] = [2000, 2001];
 /// A message that its author's site has accepted.
 pub struct Written {
     pub site: usize,
+    /// The number of earlier messages.
+    pub serial: usize,
     stanza_id: String,
     pub file: Option<File>,
     pub is_removed: bool,
@@ -310,7 +312,9 @@ impl Fleet {
         let mut echo = echoes.iter().filter(|echo| number_of(echo.head.id.as_deref()) == Some(number));
         let stanza_id = echo.find_map(|echo| Some(echo.content.find("stanza-id", ns::SID)?.attr("id")?.into()));
         if let Some(stanza_id) = stanza_id {
-            self.written.insert(number, Written { site, stanza_id, file, is_removed: false, losses: BTreeSet::new() });
+            let serial = self.written.len();
+            let message = Written { site, serial, stanza_id, file, is_removed: false, losses: BTreeSet::new() };
+            self.written.insert(number, message);
             self.deliberate.on_written(number);
         }
     }

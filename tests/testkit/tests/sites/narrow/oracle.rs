@@ -43,6 +43,8 @@ pub enum Excuse {
     EarlierAdmission,
     /// A site lacks a message from around a withdrawal or a destruction, which the oracle cannot place exactly.
     Unshared,
+    /// A site has not fetched a message that its retention would delete at once.
+    Expired,
 }
 
 impl Excuse {
@@ -50,7 +52,7 @@ impl Excuse {
     pub fn ceiling_percent(self) -> u64 {
         match self {
             Self::LostEverywhere | Self::Unshared => 20,
-            Self::Released | Self::WithdrawalForgotten | Self::WrongClock | Self::EarlierAdmission => 1,
+            Self::Released | Self::WithdrawalForgotten | Self::WrongClock | Self::EarlierAdmission | Self::Expired => 1,
         }
     }
 }
@@ -91,7 +93,10 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         let advised: Vec<_> = sites.clone().filter(|site| is_recovery_advised(fleet, *site)).collect();
         check_secrets(fleet, &mut excuses)?;
         fleet.check_deliberate()?;
-        if fleet.losses.is_empty() && fleet.recoveries == 0 && !advised.is_empty() {
+        if fleet.losses.is_empty()
+            && fleet.recoveries == 0
+            && !advised.iter().all(|site| fleet.has_missed_deleted_message(*site))
+        {
             return fail("false alarm", format!("a recovery is advised on {advised:?}"));
         }
         result = sites.clone().try_for_each(|site| check_site(fleet, site, &kept, &mut excuses));
@@ -127,7 +132,7 @@ fn kept(fleet: &mut Fleet) -> Kept {
     kept
 }
 
-fn has_file(fleet: &mut Fleet, site: usize, number: usize) -> bool {
+pub fn has_file(fleet: &mut Fleet, site: usize, number: usize) -> bool {
     let file = fleet.written.get(&number).and_then(|message| message.file.as_ref());
     file.and_then(|file| file.row(&mut fleet.network.sites[site])).is_some_and(|row| row.state == FileState::Complete)
 }
@@ -201,6 +206,9 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
             _ if fleet.deliberate.is_withheld(site, *number) => {}
             [] if fleet.deliberate.is_doubtful(*number) => {
                 excuses.insert(Excuse::Unshared);
+            }
+            [] if fleet.would_delete(site, *number) => {
+                excuses.insert(Excuse::Expired);
             }
             [] if has_forgotten_withdrawal && (FIRST_GREETING..SECRETS[0]).contains(number) => {
                 excuses.insert(Excuse::EarlierAdmission);

@@ -3,7 +3,7 @@
 use super::plan::Cause::{DeletedResource, LastMember, Password, PeerList, Suspension};
 use super::plan::Shape::{Candidates, Standby, Star};
 use super::plan::Step::{
-    BackUp, Cut, Destroy, EndRecovery, Heal, Interrupt, Isolate, Post, Rebuild, Recover, Remove, Restart,
+    BackUp, Cut, Destroy, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Post, Rebuild, Recover, Remove, Restart,
     RestartBehind, Restore, Retain, Say, Skew, Trim, Wait, Withdraw,
 };
 use super::plan::{Plan, Shape, Step};
@@ -189,6 +189,8 @@ fn message_that_arrives_by_the_preferred_route_is_no_gap() {
     check(Candidates, &[Retain(1, 3), Isolate(3), Interrupt(DeletedResource, 3000), Trim]);
     let before = [Retain(2, 3), Say(2, 1), Isolate(1), Say(2, 2), Post(0, 3), Heal(2), Wait(47_917)];
     check(Standby, &[&before[..], &[Trim, Cut(2, 0), Wait(11_607)]].concat());
+    let before = [Retain(3, 3), Say(2, 2), Say(2, 3), Say(2, 5), Cut(2, 0), Say(2, 12), Wait(400_000)];
+    check(Candidates, &[&[EnablePages][..], &before, &[Trim, Say(2, 24), Isolate(0), Wait(76_650)]].concat());
 }
 
 #[test]
@@ -213,4 +215,10 @@ fn recovery_that_was_ended_without_its_sources_can_be_repeated() {
 #[test]
 fn ship_with_a_slow_clock_proves_when_its_period_began() {
     check(Star, &[Withdraw, Say(0, 0), RestartBehind(2), Say(1, 6), Say(1, 8), Rebuild(0), Say(0, 11), Say(0, 13)]);
+}
+
+#[test]
+fn fallback_advises_no_recovery_from_a_site_that_has_left_it() {
+    check(Candidates, &[Isolate(1), Heal(2), Say(3, 1), Wait(400_000), Cut(2, 0), Wait(400_000), Destroy]);
+    check(Candidates, &[Isolate(1), Interrupt(DeletedResource, 3000), Destroy, Heal(1), Cut(3, 0), Wait(400_000)]);
 }

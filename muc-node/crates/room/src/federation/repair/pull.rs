@@ -9,9 +9,10 @@ use warren_federation::archive::{Allowance, Key, Missing, Range, Signal};
 use warren_federation::{Record, Site, Version};
 use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
-use warren_model::{Query, RecordRow, Seq, UnixMs};
+use warren_model::{PeeringState, Query, RecordRow, Seq, UnixMs};
 
 use super::{Gate, Purpose, Repair, Repairs, Session};
+use crate::federation::Peering;
 use crate::io::Effect;
 use crate::recovery_call::Call;
 use crate::room::Room;
@@ -230,6 +231,12 @@ impl Repair<'_> {
                 pull.save(&source, &mut self.room.outbox);
             }
             pull.needs_review = false;
+            // Such a source forgets the peering, so no recovery could ask it. Its preferred upstream room audits it.
+            let has_returned = |it: &Peering| it.joined_as_fallback() && it.state() == PeeringState::Idle;
+            if self.room.federation.peering(&source).is_some_and(has_returned) && pull.missing.count() > 0 {
+                pull.missing = Missing::default();
+                pull.save(&source, &mut self.room.outbox);
+            }
             let finished = self.advance_pull(&source, &mut pull);
             if pull.report.is_none() && !self.room.federation.is_peer(&source) {
                 Pull::delete(&source, &mut self.room.outbox);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use jid::{BareJid, Jid};
 use warren_federation::{EarlySignal, Gap, ReadId, wire};
-use warren_model::{LogKind, Query, QueryResult, Seq};
+use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
 use warren_xmpp::{El, MessageType, StanzaWriter, ns};
 
 use crate::catchup;
@@ -139,6 +139,15 @@ impl SequenceSender<'_> {
         }
     }
 
+    /// Whether `peer` is a fallback for an upstream room that has this entry, and will pass it on.
+    fn is_relayed_by_preferred_uplink(&self, peer: &BareJid, row: &LogRow) -> bool {
+        let state = &self.room.federation;
+        let has_entry = |room: &BareJid| {
+            row.ingress.as_ref() == Some(room) || state.peering(room).is_some_and(|it| row.seq <= it.row().tx_acked)
+        };
+        state.has_uplink_to(peer) && self.policy().candidates_preferred_over(peer).any(has_entry)
+    }
+
     /// Sends the message to which the log entry `logged` gives its turn.
     pub(in crate::federation::sequence) fn send_turn(&mut self, peer: &BareJid, logged: &DecodedRow, turn: &Turn) {
         if self.has_stored_copy(peer, turn.seq) {
@@ -153,6 +162,7 @@ impl SequenceSender<'_> {
                 }
             }
             Some(_) => {}
+            None if self.is_relayed_by_preferred_uplink(peer, &logged.row) => {}
             None => {
                 let gap = Gap { messages: 1, ..Gap::default() };
                 self.room.resumption().report_outbound_gap(peer, gap, Seq(logged.row.seq.0.saturating_sub(1)));
