@@ -63,7 +63,7 @@ export async function closeSeenNotifications({ rooms }: Client) {
     const room = rooms.get(route.room);
     const { message, named } = route;
     // A page for the user repeats although its message has been seen.
-    if (message && named && !isInView(route) && !room?.hasAcknowledged(message)) continue;
+    if (message && named && !isInView(route) && !room?.isSettled(message)) continue;
     if (message ? room?.isNotificationObsolete(message, timestamp) : isInView(route)) notification.close();
   }
 }

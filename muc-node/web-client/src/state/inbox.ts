@@ -98,11 +98,20 @@ export class Inbox {
       if (entry.urgent) this.#pinned = id;
       this.#prune();
     }
+    if (entry.resolves) return this.#resolve(entry);
     if (kind !== "retraction" && kind !== "correction") return false;
     // With the texts, further amendments need no count.
     void this.load(this.#items);
     const mayHaveLostMention = kind === "correction" && !!amended && !amended.urgent;
     return mayHaveLostMention || this.#items.some((item) => !item.entry);
+  }
+
+  /** Returns whether the resolution may concern an item that is not loaded. */
+  #resolve({ author, resolves = [] }: Entry) {
+    for (const { id, entry } of this.#items) {
+      if (entry?.author === author && resolves.includes(entry.senderId)) this.dismiss(id);
+    }
+    return this.urgent.some((item) => !item.entry);
   }
 
   /** Applies the counts that checked `known`. */
@@ -115,6 +124,8 @@ export class Inbox {
       if (!this.#items.includes(item)) this.#items.push(item);
       item.read = found.read || position === "moved";
       item.at = found.at;
+      item.urgent = found.urgent;
+      if (!item.urgent && item.id === this.#pinned) this.#pinned = "";
       item.requested = false;
       this.#setVersion(item, found.version || this.unseen.get(item.id) || item.version);
     }

@@ -218,10 +218,10 @@ export class Room {
     return jid ? jid === this.context.account.jid : id === this.ownId;
   }
 
-  /** False if the message is not loaded. */
-  hasAcknowledged(id: string) {
+  /** Whether the user has acknowledged a page, or it is no longer urgent. False if the message is not loaded. */
+  isSettled(id: string) {
     const message = this.history.messages.find(({ versions }) => versions.includes(id));
-    return !!message?.reactions.get(this.ownId ?? "")?.emojis?.length;
+    return !!message && (!message.urgent || !!message.reactions.get(this.ownId ?? "")?.emojis?.length);
   }
 
   /** The site of a mentioned person whose name another person in the room has too. */

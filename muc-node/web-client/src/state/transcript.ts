@@ -59,6 +59,10 @@ export function buildTranscript(entries: Entry[], later: Entry[] = []): Message[
   };
 
   for (const [index, entry] of all.entries()) {
+    for (const id of entry.resolves ?? []) {
+      const resolved = bySenderId.get(senderKey(entry, id));
+      if (resolved) resolved.urgent = undefined;
+    }
     const own = earlierVersion(entry);
     const target = byId.get(entry.target) ?? own;
     if (entry.kind === "reaction") {

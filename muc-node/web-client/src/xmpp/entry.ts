@@ -63,6 +63,8 @@ export interface Entry {
   reply?: { id: string; quote: string };
   mentioned?: Mention[];
   urgent?: true;
+  /** The `senderId` of each of the author's urgent messages whose alerts have resolved. */
+  resolves?: string[];
   /** The sender has turned styling off (XEP-0393). */
   unstyled?: true;
   /** The hint of a message whose text and files are hidden until the reader asks for them (XEP-0382). It may be empty. */
@@ -136,11 +138,13 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
   const target = attr(message.getChild("replace", ns.CORRECT), "id") || undefined;
   const files = parseAttachments(message);
   const content = splitReply(message, text);
+  const resolves = message.getChildren("resolved", ns.ALERTS).map((element) => attr(element, "id"));
   return {
     kind: target ? "correction" : "text",
     target,
     mentioned: message.getChildren("mention", ns.NOTICE).map((mention) => parseMention(mention, text, files)),
     ...(isUrgent(message) && { urgent: true }),
+    ...(resolves.length > 0 && { resolves }),
     ...(message.getChild("unstyled", ns.STYLING) && { unstyled: true }),
     ...(message.getChild("spoiler", ns.SPOILER) && { spoiler: childText(message, "spoiler").trim() }),
     ...content,

@@ -1,5 +1,6 @@
 // XML namespaces.
 
+export const ALERTS = "urn:warren:alerts:0";
 export const BLOCKING = "urn:xmpp:blocking";
 export const BOOKMARKS = "urn:xmpp:bookmarks:1";
 export const CAPS = "http://jabber.org/protocol/caps";
