@@ -4,6 +4,7 @@
 mod account_links;
 mod account_page;
 mod admin_pages;
+mod alerts;
 pub mod client;
 mod company_login;
 mod dev;

@@ -70,14 +70,41 @@ pub struct Post {
     pub id: String,
     /// The body.
     pub text: String,
-    /// Whether the message should be urgent.
+    /// Whether the message should be urgent. With `alerts`, it is urgent only if one of them is due to page.
     #[serde(default)]
     pub urgent: bool,
+    /// The alerts that the message reports, if it is an Alertmanager notification.
+    #[serde(default)]
+    pub alerts: Vec<Alert>,
 }
 
 impl Post {
     /// The maximum length of [`Self::text`].
     pub const MAX_TEXT_CHARS: usize = 4096;
+    /// The maximum length of [`Self::alerts`].
+    pub const MAX_ALERTS: usize = 10_000;
+}
+
+/// One alert of a [`Post`].
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub struct Alert {
+    /// Identifies the alert among those of its webhook. Without a key, an urgent alert always pages and never resolves.
+    pub key: Option<u64>,
+    /// What the post reports.
+    pub state: AlertState,
+    /// The index of the line of [`Post::text`] that describes only this alert.
+    pub line: Option<usize>,
+}
+
+/// The state of an [`Alert`], in the order in which a message lists them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum AlertState {
+    /// The alert is firing, and the webhook pages for it.
+    Urgent,
+    /// The alert is firing, and pages nobody.
+    Ordinary,
+    /// The alert has ended.
+    Resolved,
 }
 
 /// What a room has done with a [`Post`].

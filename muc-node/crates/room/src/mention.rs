@@ -23,7 +23,7 @@ use self::text::Form;
 
 use crate::body::{self, GAP};
 use crate::feature::notify::percent_decode;
-use crate::feature::urgent;
+use crate::feature::{urgent, webhook};
 use crate::payload::{Mention, Message, Payload};
 use crate::state::{RoomView, mention_key};
 
@@ -122,7 +122,11 @@ pub(crate) fn for_reader<'a>(
     {
         let repeated = corrected_id(&content).is_some();
         let own = |range: Range<usize>| Mention { user: Some(reader.clone()), range, repeated, ..Mention::default() };
-        let named = text::scan(&body, &mentions, |rest, _| Some((text::match_name(rest, nick)?, own(0..0))));
+        let needs_marker = needs_marker(view, row.jid.as_ref());
+        let named = text::scan(&body, &mentions, |rest, form| match form {
+            Form::Plain if needs_marker => None,
+            _ => Some((text::match_name(rest, nick)?, own(0..0))),
+        });
         let is_reader = |jid: &Jid| {
             jid.to_bare() == *view.info.jid()
                 && jid.resource().is_some_and(|other| mention_key(other.as_str()) == mention_key(nick))
@@ -155,9 +159,17 @@ fn find(view: RoomView<'_>, source: Source<'_>, content: &Content) -> Vec<Mentio
             mentions.push(mention);
         }
     }
+    let needs_marker = needs_marker(view, source.author);
+    if needs_marker {
+        // A peer of an earlier release also decides on plain names.
+        mentions.retain(|mention| text::marked_name(&body, mention).is_some());
+    }
     let indexes = [view.occupants.names(), view.affiliations.mentions().names()];
     if !body.is_ascii() || body.contains('@') || indexes.iter().any(|index| index.may_occur_in(&body)) {
-        mentions.extend(text::scan(&body, &mentions, |rest, form| resolver.name_at(rest, form)));
+        mentions.extend(text::scan(&body, &mentions, |rest, form| match form {
+            Form::Plain if needs_marker => None,
+            _ => resolver.name_at(rest, form),
+        }));
     }
     mentions.extend(reply::mention(view, source, content, &mentions));
     mentions.retain(|mention| mention.user.as_ref().is_none_or(|user| user.as_str().len() <= MAX_ADDRESS_BYTES));
@@ -166,6 +178,11 @@ fn find(view: RoomView<'_>, source: Source<'_>, content: &Content) -> Vec<Mentio
     }
     mentions.truncate(MAX_MENTIONS);
     mentions
+}
+
+/// A webhook mentions only with `@`, because it often reports what somebody has done, as in "Ann pushed to main".
+fn needs_marker(view: RoomView<'_>, author: Option<&Jid>) -> bool {
+    author.is_some_and(|author| webhook::is_webhook(view.occupants, author))
 }
 
 /// A reply's fallback may start with a reference to the original's author.
@@ -193,6 +210,16 @@ pub(crate) fn marked_names(content: &Content, mentions: &[Mention]) -> Vec<(Stri
     let mut all: Vec<_> = mentions.iter().filter(|mention| !mention.all).cloned().chain(unknown).collect();
     all.sort_by_key(|mention| mention.range.start);
     all.into_iter().filter_map(|mention| Some((text::marked_name(&body, &mention)?.to_owned(), mention))).collect()
+}
+
+/// The position in code points of each `@` that may start a mention on any site.
+pub(crate) fn marker_positions(content: &Content) -> Vec<usize> {
+    let Some(body) = body::prose(content) else { return Vec::new() };
+    let marked = text::scan(&body, &[], |rest, form| {
+        let name = text::tokens(rest).next()?;
+        (form == Form::Marked && !name.starts_with(char::is_whitespace)).then(|| (name.len(), Mention::default()))
+    });
+    marked.into_iter().map(|mention| mention.range.start).collect()
 }
 
 /// The addresses (RFC 5122) and ranges of a message's references (XEP-0372).

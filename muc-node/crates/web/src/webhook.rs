@@ -114,7 +114,8 @@ async fn handle(Extension(site): CurrentSite, Path(address): Path<Address>, requ
     tracing::warn!(%room, webhook, status = refusal.status.as_u16(), cause = refusal.message, "a webhook's post was refused");
     site.services().metrics.count_webhook_refusal(refusal.status);
     let is_temporary = matches!(refusal.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT);
-    if is_temporary && retries_only_server_errors(&request.headers) {
+    // Alertmanager retries only server errors.
+    if is_temporary && is_from_alertmanager(&request.headers) {
         refusal.status = StatusCode::SERVICE_UNAVAILABLE;
     }
     refuse(&refusal)
@@ -124,7 +125,7 @@ fn wants_slack_response(uri: &Uri) -> bool {
     uri.query().is_some_and(|query| query.split('&').any(|parameter| parameter == "format=slack"))
 }
 
-fn retries_only_server_errors(request: &HeaderMap) -> bool {
+fn is_from_alertmanager(request: &HeaderMap) -> bool {
     request.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Alertmanager/"))
 }
 
@@ -152,10 +153,23 @@ async fn post(
         Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message)
     })?;
     let (room, name) = webhook;
-    let (text, urgent) = read_message(site, request, body, urgent_posts).await?;
+    let message = read_message(site, request, body, urgent_posts).await?;
+    if is_from_alertmanager(request)
+        && !message.is_notification
+        && matches!(urgent_posts, Some(UrgentPosts::Severities(_)))
+    {
+        tracing::warn!(%room, webhook = name.as_str(), "Slack's format has no severity, so this alert pages nobody: use webhook_configs");
+    }
 
     let id = BASE64URL_NOPAD.encode(&entropy::bytes::<15>()?);
-    let post = Post { webhook: name.clone(), domain: site.clients().domain.to_string(), id: id.clone(), text, urgent };
+    let post = Post {
+        webhook: name.clone(),
+        domain: site.clients().domain.to_string(),
+        id: id.clone(),
+        urgent: message.is_urgent(urgent_posts),
+        text: message.text,
+        alerts: message.alerts,
+    };
     let outcome = site.services().host.post(room, post).await.map_err(|error| {
         tracing::warn!(%room, %error, "a webhook's message is not confirmed");
         match error.kind {
@@ -182,13 +196,13 @@ async fn post(
     Ok((status, json_line(&result)).into_response())
 }
 
-/// Waits until the node has memory for the body, and reads it. Returns the text, and whether it is urgent.
+/// Waits until the node has memory for the body, and reads it.
 async fn read_message(
     site: &Website,
     request: &HeaderMap,
     body: Body,
     urgent_posts: Option<&UrgentPosts>,
-) -> Result<(String, bool), Refusal> {
+) -> Result<payload::Message, Refusal> {
     let max_bytes = site.clients().limits.webhook_body_bytes;
     let length = body.size_hint().exact().and_then(|length| u32::try_from(length).ok());
     let memory = site.services().webhooks.buffered_bytes.acquire_many(length.unwrap_or(max_bytes).min(max_bytes));
@@ -200,9 +214,8 @@ async fn read_message(
         refusal
     })?;
     let content_type = request.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let text = payload::to_text(content_type, &body)
-        .map_err(|error| Refusal::new(StatusCode::BAD_REQUEST, error.to_string()))?;
-    Ok((text, urgent_posts.is_some_and(|posts| payload::is_urgent(posts, content_type, &body))))
+    payload::to_message(content_type, &body, urgent_posts)
+        .map_err(|error| Refusal::new(StatusCode::BAD_REQUEST, error.to_string()))
 }
 
 fn unconfirmed() -> Refusal {

@@ -22,6 +22,7 @@ fn post(world: &mut World, room: &str, id: &str) -> Result<PostOutcome, Error> {
         id: id.into(),
         text: "disk <full>".into(),
         urgent: false,
+        alerts: Vec::new(),
     };
     world.in_room(room, RoomCommand::Post(post)).map(|response| match response {
         Response::Posted(outcome) => outcome,

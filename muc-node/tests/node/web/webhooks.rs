@@ -1,5 +1,6 @@
 //! Posts to a webhook over HTTP.
 
+use super::alerts::URGENT;
 use super::client::http;
 use super::site::{ROOM, TOKEN, WebSite};
 use crate::common::get;
@@ -111,8 +112,6 @@ async fn bodies_of_common_senders_arrive_as_text() {
     }
     assert!(garbled.is_empty(), "{garbled:#?}");
 }
-
-const URGENT: &str = "<header name='Urgency'>high</header>";
 
 #[tokio::test]
 async fn only_a_firing_alert_with_a_listed_severity_is_urgent() {

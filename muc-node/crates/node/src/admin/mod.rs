@@ -10,7 +10,9 @@ mod validate;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::{Ban, RecoveryRequest, RoomId};
-pub use warren_room::command::{EraseStep, Error, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand};
+pub use warren_room::command::{
+    Alert, AlertState, EraseStep, Error, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand,
+};
 
 pub(crate) use bans::{handle_bans_read, poll_bans, reload_bans};
 pub(crate) use calls::{AdminState, handle_completion, handle_read_result, handle_room_result, submit};

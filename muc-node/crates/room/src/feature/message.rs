@@ -147,6 +147,7 @@ pub(crate) fn publish(room: &mut Room, logged: &Arc<DecodedRow>, content: &Conte
         retract::apply_retraction(room, logged, content);
         let Parts { view, federation, features, outbox } = room.split();
         features.notifier.notify_absent_users(logged, content, view, federation, &features.pending_joins, outbox);
+        features.incidents.on_message(logged, content, view.info, outbox);
         push::on_message(room, logged, content);
     }
 }

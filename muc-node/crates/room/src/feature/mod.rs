@@ -8,6 +8,7 @@ pub(crate) mod activity;
 mod admin;
 pub(crate) mod affiliation;
 pub(crate) mod affiliation_versions;
+pub(crate) mod alert;
 pub(crate) mod archive;
 pub(crate) mod blocking;
 mod bounce;
@@ -91,6 +92,7 @@ pub(crate) struct FeatureState {
     archive: archive::Archive,
     erased_users: erased_users::ErasedUsers,
     grants: groups::Grants,
+    incidents: alert::Incidents,
     invitations: invite::Invitations,
     pub(crate) members: members::MemberList,
     mention_all_rates: urgent::UrgentRates,
@@ -120,6 +122,7 @@ impl FeatureState {
         Self {
             vcard: vcard.into(),
             erased_users: erased_users::ErasedUsers::restore(records),
+            incidents: alert::Incidents::restore(records),
             repeats: repeats::Repeats::restore(records, messages, info),
             retractions: retract::Retractions::restore(records, messages, info),
             ..Self::default()

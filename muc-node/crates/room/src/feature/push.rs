@@ -22,11 +22,12 @@ use warren_xmpp::Content;
 use self::audience::{Audience, Readers};
 use self::backlog::Backlog;
 use self::tracked::{Revision, Tracked};
+pub(super) use self::urgent::PAGING_PERIOD;
 use self::urgent::UrgentMessages;
-use super::acknowledgement;
 use super::notify::{USER_RATE, may_be_duplicate};
 use super::private::PrivateMessage;
 use super::urgent::{is_guest_of_any_site, is_page};
+use super::{acknowledgement, alert};
 use crate::io::{Effect, ReadId, Site};
 use crate::mention;
 use crate::room::{Parts, Room};
@@ -101,6 +102,9 @@ pub(super) fn on_message(room: &mut Room, logged: &DecodedRow, content: &Content
     let Parts { view, federation, features, outbox } = room.split();
     let state = &mut features.push;
     if !state.is_idle() {
+        for resolution in Revision::resolutions(view.info, logged, content) {
+            state.urgent.revise(&resolution, outbox);
+        }
         if let Some(revision) = Revision::of(view.info, logged, content) {
             state.urgent.revise(&revision, outbox);
             state.backlog.revise(&revision);
@@ -118,7 +122,7 @@ pub(super) fn on_message(room: &mut Room, logged: &DecodedRow, content: &Content
     let is_late = view.now.wall.since(logged.written_at()) > MAX_LIVE_AGE;
     if is_urgent && let Some(author) = &logged.row.jid {
         let author = urgent::digest(view.info, &author.to_bare());
-        state.urgent.add(Tracked::new(view.info, logged, content), author, is_late, outbox);
+        state.urgent.add(Tracked::new(view.info, logged, content), author, alert::is_firing(content), is_late, outbox);
         return send_due(room);
     }
     let must_wait = is_late || awaits_accounts(view.info.site());

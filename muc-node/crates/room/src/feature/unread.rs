@@ -5,7 +5,7 @@
 
 mod inbox;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
@@ -16,7 +16,7 @@ use warren_xmpp::form::is_true;
 use warren_xmpp::{ChildRef, Content, El, ns};
 
 use self::inbox::Inbox;
-use super::{acknowledgement, urgent};
+use super::{acknowledgement, alert, urgent};
 use crate::body;
 use crate::federation::FederationState;
 use crate::mention;
@@ -104,6 +104,8 @@ pub(super) struct UnreadCount {
     mentions: usize,
     /// The corrected messages whose original has not been scanned, by author and sender's id.
     corrected: BTreeMap<(Option<BareJid>, String), Versions>,
+    /// The messages whose alerts a scanned message has resolved, by author and sender's id.
+    resolved: BTreeSet<(Option<BareJid>, String)>,
     last: Option<Box<str>>,
     removed: Vec<Box<str>>,
     inbox: Option<Inbox>,
@@ -145,6 +147,7 @@ impl UnreadCount {
             messages: 0,
             mentions: 0,
             corrected: BTreeMap::new(),
+            resolved: BTreeSet::new(),
             last: None,
             removed: Vec::new(),
             inbox,
@@ -247,9 +250,14 @@ impl UnreadCount {
         }
     }
 
+    fn is_resolved(&self, row: &LogRow, message: &Message) -> bool {
+        !self.resolved.is_empty() && message.id.as_ref().is_some_and(|id| self.resolved.contains(&version_key(row, id)))
+    }
+
     /// Lists a message that is not counted, if the client has it in its inbox.
     fn keep_if_known(&mut self, row: &LogRow, message: &Message, info: &RoomInfo) {
-        if let Some(inbox) = &mut self.inbox
+        if !self.is_resolved(row, message)
+            && let Some(inbox) = &mut self.inbox
             && inbox.is_known(row.seq)
             && message.retracted.is_none()
             && !inbox.is_acknowledged(row, info)
@@ -265,6 +273,7 @@ impl UnreadCount {
     fn count(&mut self, row: &LogRow, message: &Message, view: RoomView<'_>) {
         let Some(content) = Content::from_canonical(&message.content) else { return };
         let Some(body) = body::prose(&content) else { return };
+        self.resolved.extend(alert::resolved_ids(&content).map(|id| version_key(row, &id)));
         let reader = &self.reader;
         let mentions = mention::for_reader(view, row, message, &reader.account, reader.nick.as_deref());
         let own = mentions.iter().find(|mention| mention.is_of(&reader.account));
@@ -282,7 +291,7 @@ impl UnreadCount {
             versions.is_counted = true;
             self.messages += 1;
         }
-        let is_urgent = urgent::is_urgent(&content);
+        let is_urgent = urgent::is_urgent(&content) && !self.is_resolved(row, message);
         let is_outdated = !self.has_read_position
             && view.now.wall.since(row.at) > MAX_BROADCAST_AGE
             && self.inbox.as_ref().is_some_and(|inbox| !inbox.is_known(row.seq))

@@ -6,16 +6,16 @@
 //! A FederatedRoom declares a webhook, or an administrator creates it. The room stores a created one, so it ends with the
 //! room and never posts to a later room at the same address.
 
-use jid::{Jid, ResourcePart};
+use jid::{BareJid, Jid, ResourcePart};
 use warren_model::conversation::is_conversation;
 use warren_model::{CreatedWebhook, LogKind, RecordRow, Row, Webhook};
 use warren_xmpp::{Content, El, Head, MessageType, Stanza};
 
-use super::{message, nick, urgent};
+use super::{alert, message, nick, urgent};
 use crate::command::{Error, Impact, Post, PostOutcome};
 use crate::confusables::{is_visible, skeletons};
 use crate::payload::Payload;
-use crate::room::Room;
+use crate::room::{Parts, Room};
 use crate::state::{Nick, Occupants, RoomInfo};
 
 /// The start of a webhook's localpart. No account's name contains `#`.
@@ -32,10 +32,14 @@ pub(crate) fn is_webhook(occupants: &Occupants, user: &Jid) -> bool {
         && occupants.of_account(&user.to_bare()).next().is_none()
 }
 
+/// The room's webhook that a local author's address names.
+pub(super) fn of_author<'a>(info: &'a RoomInfo, author: &Jid) -> Option<&'a Webhook> {
+    info.webhook(author.node()?.as_str().strip_prefix(LOCALPART_PREFIX)?)
+}
+
 /// Whether `author` is one of the room's webhooks, and some of its posts are urgent.
 pub(super) fn may_post_urgently(info: &RoomInfo, author: &Jid) -> bool {
-    let name = author.node().and_then(|localpart| localpart.as_str().strip_prefix(LOCALPART_PREFIX));
-    name.and_then(|name| info.webhook(name)).is_some_and(|webhook| webhook.urgent.is_some())
+    of_author(info, author).is_some_and(|webhook| webhook.urgent.is_some())
 }
 
 /// Whether `nick` is, or looks like, the nick of one of the room's webhooks.
@@ -120,12 +124,7 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
     rename_lookalikes(room, &nick);
 
     let head = Head { id: Some(post.id.as_str().into()), ..Head::new(MessageType::Groupchat) };
-    let mut content = Content::empty().with(El::new("body").text(&post.text));
-    let is_urgent = post.urgent && room.features.urgent_rates.admit(&author.to_bare(), room.outbox.now().mono);
-    if is_urgent {
-        content = urgent::with_header(&content);
-    }
-    let is_downgraded = post.urgent && !is_urgent;
+    let (content, is_downgraded) = compose(room, &author.to_bare(), post);
     if room.info.is_replica() {
         room.federation().sequence().forward_to_primary(Stanza::new(head, content), &author, &nick, LogKind::Message);
         if !is_in_history(room, &author, &post.id) {
@@ -137,6 +136,24 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
         message::publish(room, &logged, &content);
     }
     Ok(if is_downgraded { PostOutcome::StoredNotUrgent } else { PostOutcome::Stored })
+}
+
+/// Updates the incidents. Returns the message, and whether the rate limit has kept it from being urgent.
+fn compose(room: &mut Room, author: &BareJid, post: &Post) -> (Content, bool) {
+    let Parts { view, features, outbox, .. } = room.split();
+    let resolved = features.incidents.resolve(author, post, outbox);
+    let due = features.incidents.due(author, post, view.now.wall);
+    let is_requested = post.urgent && (post.alerts.is_empty() || !due.is_empty());
+    let is_urgent = is_requested && features.urgent_rates.admit(author, view.now.mono);
+    let mut children = if is_urgent && !due.is_empty() {
+        features.incidents.open(author, &post.id, &due, view.info, outbox);
+        vec![El::new("body").text(&alert::keep_names_of(&due, post)), alert::firing_element()]
+    } else {
+        vec![El::new("body").text(&post.text)]
+    };
+    children.extend(resolved.iter().map(|id| alert::resolved_element(id)));
+    let content = Content::from_iter(children);
+    if is_urgent { (urgent::with_header(&content), false) } else { (content, is_requested) }
 }
 
 /// Whether the post is among the newest messages. A node repeats a post if the room's owner dies before it responds.

@@ -198,8 +198,14 @@ fn sender_cannot_supply_the_decision() {
 
 #[test]
 fn webhook_mentions_a_user_name() {
-    let post =
-        Post { webhook: "ci".into(), domain: "hq.lit".into(), id: "1".into(), text: "@tina".into(), urgent: false };
+    let post = Post {
+        webhook: "ci".into(),
+        domain: "hq.lit".into(),
+        id: "1".into(),
+        text: "@tina".into(),
+        urgent: false,
+        alerts: Vec::new(),
+    };
     let (_, effects) = room(Anonymity::NonAnonymous).command(&RoomCommand::Post(post)).unwrap();
     assert_eq!(shown(&effects), ["jid='tina@hq.lit' begin='0' end='5'"]);
     assert_eq!(notified(&effects), ["tina"]);

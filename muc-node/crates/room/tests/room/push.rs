@@ -1,5 +1,6 @@
 //! The requests for push notifications: whom a message concerns, and who may read it.
 
+mod alerts;
 mod mention_all;
 mod paging;
 mod urgent;
@@ -101,7 +102,14 @@ fn retract(id: &str) -> String {
 }
 
 fn post(room: &mut RoomHarness, webhook: &str, text: &str, urgent: bool) -> Effects {
-    let post = Post { webhook: webhook.into(), domain: "hq.lit".into(), id: text.into(), text: text.into(), urgent };
+    let post = Post {
+        webhook: webhook.into(),
+        domain: "hq.lit".into(),
+        id: text.into(),
+        text: text.into(),
+        urgent,
+        alerts: Vec::new(),
+    };
     room.command(&RoomCommand::Post(post)).unwrap().1
 }
 

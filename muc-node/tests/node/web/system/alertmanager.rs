@@ -11,6 +11,7 @@ use tokio::time::sleep;
 use warren_testkit::peers::Port;
 
 use crate::common::TIMEOUT;
+use crate::web::alerts::URGENT;
 use crate::web::client::http;
 use crate::web::site::{TOKEN, WebSite};
 
@@ -89,6 +90,33 @@ async fn alerts_fire_and_resolve_in_the_room() {
     ann.expect("[RESOLVED] DiskFull").await;
     alertmanager.report([alert("SlowQueries", 1, FIRING)]).await;
     ann.expect("[FIRING:1] SlowQueries").await;
+    site.node().wait_for_log("use webhook_configs").await;
+}
+
+#[tokio::test]
+async fn critical_alert_pages_once_and_its_resolution_names_the_page() {
+    let site = WebSite::on_loopback("").await;
+    let mut ann = site.occupant().await;
+    let alertmanager = Alertmanager::start(&site, "1s").await;
+    // Alertmanager chooses the start, and must keep it until the alert has resolved.
+    let critical = json!({
+        "labels": {"alertname": "DiskFull", "severity": "Critical"},
+        "annotations": {"warren_text": "Free some space"},
+    });
+    alertmanager.report([critical.clone()]).await;
+    let page = ann.expect("- Free some space").await;
+    assert!(page.contains(URGENT), "{page}");
+
+    alertmanager.report([critical.clone(), alert("DiskFull", 1, FIRING)]).await;
+    let repeat = ann.expect("[FIRING:2]").await;
+    assert!(!repeat.contains(URGENT) && !repeat.contains("<resolved"), "{repeat}");
+
+    let mut resolved = critical;
+    resolved["endsAt"] = warren_os::clock::wall().to_string().into();
+    alertmanager.report([resolved]).await;
+    let resolution = ann.expect("- resolved: Free some space").await;
+    let id = resolution.split_once("<resolved xmlns='urn:warren:alerts:0' id=").unwrap().1.split('/').next().unwrap();
+    assert!(page.contains(id) && !resolution.contains(URGENT), "{page} {resolution}");
 }
 
 #[tokio::test]

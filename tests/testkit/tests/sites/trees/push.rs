@@ -3,8 +3,12 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use warren_model::{Affiliation, ClientsConfig, FederationConfig, FlavourHint, PeerConfig, RoomConfig, Uplink, Vouch};
+use warren_model::{
+    Affiliation, ClientsConfig, FederationConfig, FlavourHint, PeerConfig, RoomConfig, Uplink, UrgentPosts, Vouch,
+    Webhook,
+};
 use warren_node::Input;
+use warren_node::admin::{Alert, AlertState, Command, Post, RoomCommand};
 use warren_store::Work;
 use warren_testkit::memory::{Links, Network};
 use warren_testkit::rng::Rng;
@@ -15,7 +19,7 @@ use crate::trees::world::{room, user};
 const SITES: usize = 3;
 const MINUTE: Duration = Duration::from_mins(1);
 
-/// Each site has one absent member with an account. The author is on site 0, and the last site is a cluster.
+/// Each site has one absent member with an account, and a webhook. The author is on site 0, and the last site is a cluster.
 fn chain(seed: u64) -> Network {
     let mut network = Network::new(Links::Jittery);
     network.rng = Rng::new(seed);
@@ -35,11 +39,13 @@ fn chain(seed: u64) -> Network {
         });
         let peers = peers.collect();
         let uplink = site.checked_sub(1).map(|upstream| Uplink { always: true, ..Uplink::to(room(upstream)) });
-        let config = RoomConfig {
+        let mut config = RoomConfig {
             affiliations: [(format!("member@{domain}").parse().unwrap(), Affiliation::Member)].into(),
             federation: Some(FederationConfig { uplink, ..FederationConfig::default() }),
             ..RoomConfig::default()
         };
+        let webhook = Webhook { nick: "Alerts".into(), token_sha256: [0; 32], urgent: Some(UrgentPosts::All) };
+        config.clients.webhooks.insert("alerts".into(), webhook);
         network.apply(site, service, peers, vec![(room(site), config)]);
         read_accounts(&mut network, site);
     }
@@ -68,6 +74,26 @@ fn send(network: &mut Network, id: &str, children: &str) {
 fn send_urgent(network: &mut Network) {
     let header = format!("<headers xmlns='{}'><header name='Urgency'>high</header></headers>", ns::SHIM);
     send(network, "fire", &format!("<body>fire</body>{header}"));
+}
+
+/// Reports the state of one alert, which has the same key on all sites.
+fn report(network: &mut Network, site: usize, id: &str, state: AlertState) {
+    let post = Post {
+        webhook: "alerts".into(),
+        domain: format!("direct.s{site}.lit"),
+        id: id.into(),
+        text: "db1 is down".into(),
+        urgent: state == AlertState::Urgent,
+        alerts: vec![Alert { key: Some(1), state, line: None }],
+    };
+    network.admin(site, Command::Room(room(site), RoomCommand::Post(post))).unwrap();
+}
+
+#[track_caller]
+fn assert_attempts_on_each_site(network: &Network, expected: &[u8]) {
+    for site in 0..SITES {
+        assert_eq!(attempts(network, site), expected, "site {site}");
+    }
 }
 
 fn attempts(network: &Network, site: usize) -> Vec<u8> {
@@ -107,4 +133,39 @@ fn each_site_makes_each_attempt_once_until_the_retraction_despite_crashes() {
             assert_eq!(attempts(&network, site), [1, 2, 3, 4], "seed {seed}, site {site}");
         }
     }
+}
+
+#[test]
+fn only_the_resolution_on_its_own_site_stops_an_alert_on_all_sites() {
+    let mut network = chain(0);
+    report(&mut network, 2, "firing", AlertState::Urgent);
+    network.advance(MINUTE / 2);
+    report(&mut network, 0, "resolved-elsewhere", AlertState::Resolved);
+    network.advance(MINUTE);
+    assert_attempts_on_each_site(&network, &[1, 2]);
+    restart(&mut network, 2);
+    network.advance(MINUTE);
+    report(&mut network, 2, "resolved", AlertState::Resolved);
+    network.advance(20 * MINUTE);
+    assert_attempts_on_each_site(&network, &[1, 2]);
+}
+
+#[test]
+fn acknowledgement_on_one_site_silences_an_alert_on_all_sites() {
+    let mut network = chain(0);
+    report(&mut network, 2, "firing", AlertState::Urgent);
+    network.advance(MINUTE / 2);
+    let id = network.sites[0].pushes[0].notification.id.clone().unwrap();
+    let reaction = format!("<reactions xmlns='{}' id='{id}'><reaction>✅</reaction></reactions>", ns::REACTIONS);
+    send(&mut network, "acknowledgement", &reaction);
+    network.advance(MINUTE / 4);
+    restart(&mut network, 2);
+    network.advance(200 * MINUTE);
+    report(&mut network, 2, "repeat", AlertState::Urgent);
+    network.advance(2 * MINUTE);
+    assert_attempts_on_each_site(&network, &[1]);
+
+    report(&mut network, 1, "same-labels", AlertState::Urgent);
+    network.advance(MINUTE / 2);
+    assert_attempts_on_each_site(&network, &[1, 1]);
 }

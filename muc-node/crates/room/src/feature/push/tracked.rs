@@ -9,7 +9,7 @@ use warren_model::{Query, QueryResult, Seq};
 use warren_xmpp::Content;
 
 use super::render;
-use crate::feature::retract;
+use crate::feature::{alert, retract};
 use crate::io::ReadId;
 use crate::mention;
 use crate::payload::Payload;
@@ -36,14 +36,14 @@ impl Tracked {
 
     pub(super) fn is_target_of(&self, revision: &Revision) -> bool {
         match revision {
-            Revision::Correction { target, .. } | Revision::Retraction { target } => {
+            Revision::Correction { target, .. } | Revision::Retraction { target } | Revision::Resolution { target } => {
                 self.names.iter().any(|names| names.contains(target))
             }
             Revision::Moderation { id } => *id == self.id,
         }
     }
 
-    /// Applies a revision of this message. Returns whether the message still exists.
+    /// Applies a revision of this message. Returns whether the message still awaits its notification.
     pub(super) fn apply(&mut self, revision: &Revision) -> bool {
         let Revision::Correction { seq, names, .. } = revision else { return false };
         self.seq = *seq;
@@ -74,10 +74,16 @@ fn name(info: &RoomInfo, logged: &DecodedRow, id: &str) -> Option<u64> {
 pub(super) enum Revision {
     Correction { target: u64, seq: Seq, names: Vec<u64> },
     Retraction { target: u64 },
+    Resolution { target: u64 },
     Moderation { id: Box<str> },
 }
 
 impl Revision {
+    /// One revision for each of its author's messages that `content` resolves.
+    pub(super) fn resolutions(info: &RoomInfo, logged: &DecodedRow, content: &Content) -> impl Iterator<Item = Self> {
+        alert::resolved_ids(content).filter_map(move |id| Some(Self::Resolution { target: name(info, logged, &id)? }))
+    }
+
     pub(super) fn of(info: &RoomInfo, logged: &DecodedRow, content: &Content) -> Option<Self> {
         Some(match retract::target(content) {
             Some(id) if logged.row.nick.is_empty() => Self::Moderation { id },

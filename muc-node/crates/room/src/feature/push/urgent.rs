@@ -23,6 +23,8 @@ use crate::state::{Outbox, RoomInfo};
 const KEY_PREFIX: &str = "push ";
 /// The wait before each attempt. The repeats follow the first attempt after 1, 5, 15, 60 and 180 minutes.
 const WAIT_MINUTES: [u64; 6] = [0, 1, 4, 10, 45, 120];
+/// The time from the first attempt to the last, which is the sum of [`WAIT_MINUTES`].
+pub(in crate::feature) const PAGING_PERIOD: Duration = Duration::from_hours(3);
 /// The shortest interval between two combined notifications.
 const COMBINED_INTERVAL: Duration = Duration::from_mins(1);
 /// A record is discarded after this long without an attempt, for example after a rollback or a restore.
@@ -40,6 +42,9 @@ struct Record {
     message: Tracked,
     /// The [`digest`] of the author.
     author: u64,
+    /// The message reports alerts, so the first acknowledgement also ends the pages of the people whom it names.
+    #[serde(default)]
+    is_alert: bool,
     /// The message arrived late or above the rate limit. All such messages share their notifications.
     is_combined: bool,
     attempts: u8,
@@ -120,7 +125,7 @@ impl UrgentMessages {
         if self.lookup.is_reading() { None } else { self.records.iter().map(|record| record.due).min() }
     }
 
-    pub(super) fn add(&mut self, message: Tracked, author: u64, is_late: bool, outbox: &mut Outbox) {
+    pub(super) fn add(&mut self, message: Tracked, author: u64, is_alert: bool, is_late: bool, outbox: &mut Outbox) {
         // One flapping alert must not end the repeats of other authors.
         let rank =
             |record: &Record| (self.records.iter().filter(|it| it.author == record.author).count(), record.attempts);
@@ -136,6 +141,7 @@ impl UrgentMessages {
             position: message.seq,
             message,
             author,
+            is_alert,
             is_combined,
             attempts: 0,
             waiting_since: now.wall,
@@ -163,10 +169,10 @@ impl UrgentMessages {
         if reader == record.author || is_guest_of_any_site(user) || !record.acknowledged.insert(reader) {
             return;
         }
-        if record.acknowledged.len() <= MAX_ACKNOWLEDGEMENT_WRITES {
-            record.save(outbox);
-        } else if record.acknowledged.len() >= MAX_ACKNOWLEDGEMENTS {
+        if record.is_alert || record.acknowledged.len() >= MAX_ACKNOWLEDGEMENTS {
             self.records.remove(at).delete(outbox);
+        } else if record.acknowledged.len() <= MAX_ACKNOWLEDGEMENT_WRITES {
+            record.save(outbox);
         }
     }
 

@@ -4,7 +4,7 @@ use super::urgent::{acknowledge, has_record, two_sites};
 use super::*;
 
 /// The recipients of each request. `!` marks a page, and `@` one that names them.
-fn alerts(effects: &Effects) -> String {
+pub(super) fn alerts(effects: &Effects) -> String {
     let describe = |PushRequest { notification, recipients, .. }: &PushRequest| {
         let names: Vec<_> = recipients.iter().map(|(user, _)| user.node().unwrap().as_str()).collect();
         let mark = if notification.names_recipient { "@" } else { ["", "!"][usize::from(notification.is_urgent)] };

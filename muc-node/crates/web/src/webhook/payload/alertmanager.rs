@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use warren_node::admin::AlertState;
 
-use super::json::{display, items};
+use super::alerts::{Member, left_out_by_sender};
+use super::json::display;
 use super::text::{join, lines};
 
 const MAX_LISTED_ALERTS: usize = 10;
@@ -13,61 +15,57 @@ const MAX_LIST_CHARS: usize = 2700;
 const MAX_HEADING_CHARS: usize = 400;
 /// The annotations that are shown without their name, in this order.
 const PROSE_ANNOTATIONS: [&str; 3] = ["summary", "description", "message"];
+/// The annotation with a team's own text, which replaces an alert's line.
+const TEXT_ANNOTATION: &str = "warren_text";
 
 type Pairs<'a> = BTreeMap<&'a str, String>;
 
-/// A heading with the labels that all alerts share, one line for each alert, and the annotations and links that they
-/// share. Firing alerts come first. The result is empty for any other format.
-pub(super) fn to_text(notification: &Value) -> String {
-    let alerts = items(&notification["alerts"]).filter(|alert| alert["labels"].is_object());
-    let (resolved, firing): (Vec<_>, Vec<_>) = alerts.partition(|alert| is_resolved(alert));
-    let alerts = [firing.as_slice(), &resolved].concat();
+/// A heading with the labels that all alerts share, one line for each of the first alerts, and the annotations and links
+/// that they share. Records the lines in `group`. The result is empty for any other format.
+pub(super) fn to_text(notification: &Value, group: &mut [Member<'_>]) -> String {
     // Grafana extends the format with a `message`, which its user can template.
-    if alerts.is_empty() || !display(&notification["message"]).trim().is_empty() {
+    if group.is_empty() || !display(&notification["message"]).trim().is_empty() {
         return String::new();
     }
+    let first = group[0].fields;
     let common_labels = pairs(&notification["commonLabels"]);
     let mut common_annotations = pairs(&notification["commonAnnotations"]);
+    common_annotations.remove(TEXT_ANNOTATION);
     // Each alert's line keeps its most important annotation, even if all have the same.
-    if let Some(name) = PROSE_ANNOTATIONS.iter().find(|name| alerts[0]["annotations"].get(name).is_some()) {
+    if let Some(name) = PROSE_ANNOTATIONS.iter().find(|name| first["annotations"].get(name).is_some()) {
         common_annotations.remove(name);
     }
-    let state = if firing.is_empty() { "[RESOLVED]".to_owned() } else { format!("[FIRING:{}]", firing.len()) };
+    let firing = group.iter().filter(|member| member.alert.state != AlertState::Resolved).count();
+    let state = if firing == 0 { "[RESOLVED]".to_owned() } else { format!("[FIRING:{firing}]") };
     let heading = join([state, describe(common_labels.clone(), Pairs::new())], " ");
     let mut text = vec![one_line(&heading, MAX_HEADING_CHARS)];
 
-    let listed = &alerts[..alerts.len().min(MAX_LISTED_ALERTS)];
-    for alert in listed {
-        let prefix = if is_resolved(alert) && !firing.is_empty() { "resolved: " } else { "" };
-        let labels = without(pairs(&alert["labels"]), &common_labels);
-        let description = describe(labels, without(pairs(&alert["annotations"]), &common_annotations));
+    let listed = group.len().min(MAX_LISTED_ALERTS);
+    for Member { alert, fields } in &mut group[..listed] {
+        let prefix = if alert.state == AlertState::Resolved && firing > 0 { "resolved: " } else { "" };
+        let mut description = display(&fields["annotations"][TEXT_ANNOTATION]);
+        if description.trim().is_empty() {
+            let mut annotations = without(pairs(&fields["annotations"]), &common_annotations);
+            annotations.remove(TEXT_ANNOTATION);
+            description = describe(without(pairs(&fields["labels"]), &common_labels), annotations);
+        }
         if !description.is_empty() {
-            text.push(one_line(&format!("- {prefix}{description}"), MAX_LIST_CHARS / listed.len()));
+            alert.line = Some(text.len());
+            text.push(one_line(&format!("- {prefix}{description}"), MAX_LIST_CHARS / listed));
         }
     }
-    let left_out_by_sender = notification["truncatedAlerts"].as_u64().unwrap_or_default();
-    match left_out_by_sender.saturating_add((alerts.len() - listed.len()) as u64) {
+    match left_out_by_sender(notification).saturating_add((group.len() - listed) as u64) {
         0 => {}
         more => text.push(format!("- and {more} more")),
     }
     text.push(take_prose(&mut common_annotations, "\n"));
     text.extend(common_annotations.iter().map(|(name, value)| format!("{name}: {value}")));
-    let source = &alerts[0]["generatorURL"];
-    if alerts.iter().all(|alert| alert["generatorURL"] == *source) {
+    let source = &first["generatorURL"];
+    if group.iter().all(|member| member.fields["generatorURL"] == *source) {
         text.push(display(source));
     }
     text.push(display(&notification["externalURL"]));
     lines(text)
-}
-
-/// The `severity` label of each alert that is firing.
-pub(super) fn firing_severities(notification: &Value) -> impl Iterator<Item = &str> {
-    let firing = items(&notification["alerts"]).filter(|alert| !is_resolved(alert));
-    firing.filter_map(|alert| alert["labels"]["severity"].as_str())
-}
-
-fn is_resolved(alert: &Value) -> bool {
-    alert["status"] == "resolved"
 }
 
 fn pairs(object: &Value) -> Pairs<'_> {
