@@ -86,7 +86,10 @@ fn report(network: &mut Network, site: usize, id: &str, state: AlertState) {
         urgent: state == AlertState::Urgent,
         alerts: vec![Alert { key: Some(1), state, line: None }],
     };
-    network.admin(site, Command::Room(room(site), RoomCommand::Post(post))).unwrap();
+    let command = || Command::Room(room(site), RoomCommand::Post(post.clone()));
+    let mut nodes = 0..network.sites[site].nodes().count();
+    let is_stored = nodes.any(|node| network.on(site, |site, now| site.admin(node, command(), now)).is_ok());
+    assert!(is_stored, "no node owns the room");
 }
 
 #[track_caller]

@@ -208,7 +208,9 @@ fn acknowledgement_on_another_site_silences_the_repeated_notification() {
 fn resolution_overtakes_a_backlog() {
     let mut sites = two_sites();
     sites.links[0] = Link::Congested;
-    sites.act(0, |room| write(room, SAM, "backlog", ""));
+    for n in 0..20 {
+        sites.act(0, |room| write(room, SAM, &format!("backlog {n}"), ""));
+    }
     sites.act(0, |room| notify(room, "siren", &[DOWN]));
     sites.wait(2);
     assert!(has_record(&sites.rooms[1]));
