@@ -61,7 +61,7 @@ async fn unread_count_stops_at_its_limit_and_says_so() {
     let get = format!("type='get' to='{ROOM}'");
     for (count, more) in [(510, false), (1000, true)] {
         for _ in 0..17 {
-            let responses = futures::future::join_all((0..30).map(|_| http(site.addr, &post, &[], "Ann: look"))).await;
+            let responses = futures::future::join_all((0..30).map(|_| http(site.addr, &post, &[], "@Ann look"))).await;
             assert!(responses.iter().all(|response| response.status == 200), "{responses:?}");
         }
         let result = ann.iq(&get, "<unread xmlns='urn:warren:unread:0' nick='ann'/>").await;
