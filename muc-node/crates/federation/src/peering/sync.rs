@@ -18,6 +18,7 @@ use crate::{Nick, OccupantSketch};
 const PLAIN_SESSION: RoomInstance = RoomInstance(0);
 
 /// The parameters of a downstream room's join, which starts or resyncs a peering.
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct JoinRequest {
     pub flavour: Flavour,
     /// The peer is a replica: it shows its own users' messages only after this room has logged them and sent them back.
