@@ -363,7 +363,7 @@ fn detects_room_that_is_unusable_after_a_recovery() {
 
 #[test]
 fn detects_ship_that_stays_on_the_standby() {
-    assert_seed_violates(224, FaultInjection::HubNotRejoined, "ship stays on the standby");
+    assert_detected_by_fleet(FaultInjection::HubNotRejoined, "ship stays on the standby", |_, it| it.standby.is_some());
 }
 
 #[test]

@@ -299,6 +299,8 @@ fn swarm_seeds_with_people_pass() {
         (1_799_000_000_168, "a ship has left the standby, which still waits for a lost file"),
         (1_799_000_000_272, "a relay has a message of a user for whom it may not speak"),
         (1_799_010_000_548, "the source has messages of a copy that a withdrawal has deleted"),
+        (8_920_000_018, "a user writes on a rebuilt hub before a ship has returned the room's members"),
+        (8_920_000_059, "a user writes on a rebuilt hub before the standby has returned the room's members"),
     ] {
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;
         assert_eq!(violations, [], "seed {seed} with --swarm, in which {situation}");

@@ -11,7 +11,7 @@ use warren_federation::{CopyKind, Record, Version};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::recovery::Recovery;
-use warren_model::{Affiliation, PeerConfig, RoomConfig};
+use warren_model::{Affiliation, PeerConfig, RoomConfig, Seq};
 
 use super::access::{EVERYBODY, key_of};
 use super::invitations::next_site;
@@ -142,6 +142,11 @@ impl Sharing<'_> {
             is_adopted && !injected(self.room.hooks.faults().access_not_recovered)
         });
         self.adopt(&changes);
+        if is_restored {
+            self.extend_periods(&changes, self.room.log.loaded_head());
+        } else if self.room.federation.lineage.destroyed_at.is_none() {
+            self.extend_periods(&changes, Seq(0));
+        }
         let journal = &mut self.room.peer_features.offers.state_recovery.journal;
         journal.pending.clear();
         if is_trusted && !is_opened {
@@ -152,6 +157,19 @@ impl Sharing<'_> {
             journal.save(self.room.info.jid(), &mut self.room.outbox);
         }
         report
+    }
+
+    /// The room has only forgotten the adopted members, so their sites also get the entries after the position `loss`.
+    fn extend_periods(&mut self, adopted: &[(BareJid, Affiliation)], loss: Seq) {
+        let members = adopted.iter().filter(|(_, value)| *value >= Affiliation::Member);
+        let sites = members.filter_map(|(user, _)| BareJid::new(&next_site(self.room.info.site(), user)?.domain).ok());
+        let sites: BTreeSet<_> = sites.collect();
+        let mut sender = self.room.sender();
+        sender.update_access();
+        for site in sites {
+            sender.record_join(&site, Some(loss));
+        }
+        sender.federation.lineage.save_changes(sender.info, sender.outbox);
     }
 
     /// Whether this room may take the place of the lost room `origin`, which `copy` has followed.
