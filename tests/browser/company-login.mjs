@@ -99,6 +99,8 @@ await run({ origins, screenshots: options.screenshots }, async (newVisitor) => {
   await member.waitForRoom(room);
 
   await ask({ step: "disable" });
+  // The killed node may have claimed the account's refresh, and a claim lasts 90 s.
+  member.page.setDefaultTimeout(150_000);
   await member.waitFor("#ended");
 });
 input.close();
