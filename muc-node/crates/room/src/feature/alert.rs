@@ -1,7 +1,7 @@
 //! Treats a webhook's alerts as incidents (`docs/internals/design/0026-push.md`).
 //!
-//! Only the webhook's room knows the single alerts. Other sites and clients rely on two elements, which are not
-//! reserved, because they affect only the messages of their own author.
+//! Only the webhook's room tracks individual alerts. Other sites and clients see `<firing/>` and `<resolved/>`. Any
+//! sender may use these elements, because they affect only that sender's own messages.
 
 mod incidents;
 mod names;

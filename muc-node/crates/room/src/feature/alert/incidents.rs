@@ -36,7 +36,7 @@ struct Incident {
 }
 
 impl Incident {
-    /// Whether the alerts need no new page, because somebody has taken over or the pages still repeat.
+    /// Whether the alerts need no new page, because a user has acknowledged them or their pages are still repeating.
     fn is_handled(&self, now: UnixMs) -> bool {
         self.is_acknowledged || self.stanza_id.is_some() && now.since(self.opened_at) < PAGING_PERIOD
     }

@@ -9,8 +9,9 @@ use warren_xmpp::{Content, El};
 use crate::command::{Alert, Post};
 use crate::mention;
 
-/// The text of `post` in which only the alerts in `paging`, and the lines that all alerts share, address anybody. If one
-/// of these alerts has no name, it is for the whole room, and no alert keeps its names.
+/// Returns the text of `post` without the `@` in the lines of alerts that are not in `paging`. If an alert in `paging`
+/// mentions no user, it must page the whole room, so the lines of all alerts lose their `@`. That does not apply if a
+/// line that all alerts share has a mention.
 pub(in crate::feature) fn keep_names_of(paging: &[Alert], post: &Post) -> String {
     let line_at = |position: usize| post.text.chars().take(position).filter(|c| *c == '\n').count();
     let lines_of = |alerts: &[Alert]| alerts.iter().filter_map(|alert| alert.line).collect::<BTreeSet<_>>();

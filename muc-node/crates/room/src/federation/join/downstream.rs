@@ -144,7 +144,7 @@ impl Joins<'_> {
             && peering.is_replaced_by(resumed.session)
         {
             peering.gap_ledger().restart_acknowledgements(&mut self.room.outbox);
-            // A copy has missed the withdrawal. The new room refuses the backlog from before the destruction.
+            // A copy must not serve the destroyed room's entries, even if it has missed the withdrawal.
             let acked = peering.row().tx_acked;
             if self.room.info.shares().source() == Some(peer) {
                 self.room.federation.lineage.access.record_destruction(acked);

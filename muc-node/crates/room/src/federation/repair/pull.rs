@@ -231,7 +231,8 @@ impl Repair<'_> {
                 pull.save(&source, &mut self.room.outbox);
             }
             pull.needs_review = false;
-            // Such a source forgets the peering, so no recovery could ask it. Its preferred upstream room audits it.
+            // A source that has returned to its preferred upstream room deletes this peering, so no recovery could
+            // fetch the missing entries from it.
             let has_returned = |it: &Peering| it.joined_as_fallback() && it.state() == PeeringState::Idle;
             if self.room.federation.peering(&source).is_some_and(has_returned) && pull.missing.count() > 0 {
                 pull.missing = Missing::default();
