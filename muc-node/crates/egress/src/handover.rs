@@ -11,16 +11,22 @@ use crate::confirmation::{Interval, UnconfirmedRows};
 use crate::context::Context;
 use crate::link::Egress;
 use crate::path::{Phase, Route};
+use crate::queue::Item;
 
 impl Egress {
     /// Pings the reachable remote domains immediately, to confirm delivery of the selected rooms' log entries. Returns
-    /// whether any of those entries are still queued or unconfirmed for a reachable domain.
+    /// whether any output of those rooms is still queued, or any entry is unconfirmed, for a reachable domain.
     pub fn request_confirmation(&mut self, is_selected: impl Fn(&BareJid) -> bool, now: Now) -> bool {
         self.start_link_timeout(now);
+        let rooms = self.select_rooms(&is_selected);
         let mut pending = false;
-        self.table.update_all(now.mono, |route, cx| pending |= route.request_confirmation(cx, &is_selected));
+        self.table.update_all(now.mono, |route, cx| pending |= route.request_confirmation(cx, &rooms, &is_selected));
         self.finish_update();
         pending
+    }
+
+    fn select_rooms(&self, is_selected: &impl Fn(&BareJid) -> bool) -> BTreeSet<RoomId> {
+        self.rooms.iter().filter(|(_, entry)| is_selected(&entry.jid)).map(|(room, _)| *room).collect()
     }
 
     /// Whether a remote domain that counts as reachable has left output unconfirmed for longer than `timeout`. That
@@ -51,8 +57,7 @@ impl Egress {
     /// Drops all state and queued output of the selected rooms, because another node is now responsible for them.
     pub fn forget_rooms(&mut self, is_selected: impl Fn(&BareJid) -> bool, now: Now) {
         self.start_link_timeout(now);
-        let mut removed: BTreeSet<RoomId> =
-            self.rooms.iter().filter(|(_, entry)| is_selected(&entry.jid)).map(|(room, _)| *room).collect();
+        let mut removed = self.select_rooms(&is_selected);
         for route in self.table.routes.iter().flatten() {
             removed.extend(route.unconfirmed_rows(&is_selected).map(|(room, _)| room));
         }
@@ -109,7 +114,12 @@ impl Route {
         known.map(|(room, rows)| (room, rows.low)).chain(queued.map(|row| (row.room, row.seq)))
     }
 
-    fn request_confirmation(&mut self, cx: &Context, is_selected: &impl Fn(&BareJid) -> bool) -> bool {
+    fn request_confirmation(
+        &mut self,
+        cx: &Context,
+        rooms: &BTreeSet<RoomId>,
+        is_selected: &impl Fn(&BareJid) -> bool,
+    ) -> bool {
         if !self.is_connected(cx) || self.phase.is_unhealthy() {
             return false;
         }
@@ -118,7 +128,9 @@ impl Route {
             && self.chain.intervals().flat_map(|interval| interval.rows.values()).any(|rows| is_selected(&rows.jid));
         let queued = self.queue.iter().filter_map(|item| item.row()).any(|row| is_selected(&row.jid));
         self.ping_due |= written && !queued && self.phase == Phase::Open && self.chain.needs_ping();
-        written || queued
+        // The next owner resends log entries, but not the responses to requests.
+        let is_response = |item: &Item| matches!(item, Item::Send { room, row: None, .. } if rooms.contains(room));
+        written || queued || self.queue.iter().any(is_response)
     }
 
     fn forget_rooms(&mut self, removed: &BTreeSet<RoomId>) {

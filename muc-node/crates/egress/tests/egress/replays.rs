@@ -175,6 +175,18 @@ fn inherited_gap_is_replayed_first_and_reported_as_delivered() {
 }
 
 #[test]
+fn handover_waits_until_a_response_is_written() {
+    let mut world = two_rooms(settings());
+    let first = |jid: &jid::BareJid| *jid == room(1);
+    world.send(2, "u2@x.lit/r", "other", None);
+    assert!(!world.egress.request_confirmation(first, world.now));
+    world.send(1, "u1@x.lit/r", "response", None);
+    assert!(world.egress.request_confirmation(first, world.now));
+    assert_eq!(world.write().len(), 2);
+    assert!(!world.egress.request_confirmation(first, world.now));
+}
+
+#[test]
 fn handover_confirms_rows_and_reports_undelivered_ones() {
     let mut world = two_rooms(settings());
     world.put(1, member(3, "y.lit", 1));
