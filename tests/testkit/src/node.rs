@@ -24,7 +24,7 @@ use warren_test_netns::Host;
 mod config;
 mod process;
 
-pub use self::process::NodeProcess;
+pub use self::process::{NodeProcess, READY_TIMEOUT};
 pub use crate::log_entry::LogEntry;
 use crate::peers::{Ca, ComponentAccess, Port, Site, World, child::Program};
 

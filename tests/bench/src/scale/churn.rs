@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::Result;
 use tokio::time::sleep;
 
+use super::RECONNECTING_PEOPLE;
 use super::cluster::{Cluster, Rebalancing};
 use crate::office::{Browsers, Faults, Visit};
 use crate::{Bound, Limit};
@@ -22,11 +23,15 @@ pub async fn bounds() -> Result<Vec<Bound>> {
     let browsers = Browsers::connect(PEOPLE, cluster.connector(), Visit::Resilient).await?;
 
     let resize_and_replace = async {
-        cluster.grow_to(9).await?;
+        // These people enter their rooms while the rooms move.
+        for nodes in 4..=9 {
+            cluster.grow_to(nodes).await?;
+            browsers.reconnect(0..RECONNECTING_PEOPLE).await?;
+        }
         sleep(TIME_ON_NINE_NODES).await;
         println!("connections on nine nodes: {:?}", cluster.connections().await?);
         for _ in 3..9 {
-            cluster.remove_oldest()?.stop().await?;
+            cluster.stop_oldest().await?;
             browsers.await_return().await?;
         }
         for _ in 0..3 {

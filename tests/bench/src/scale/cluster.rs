@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tokio::task::spawn_blocking;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use warren_store::accounts::AccountStore;
 use warren_store::{Postgres, PostgresOptions};
 use warren_testkit::direct::{DirectConfig, DirectNode};
@@ -20,6 +20,10 @@ use crate::time::CpuSnapshot;
 
 /// The default lease.
 const TTL: &str = "6s";
+/// A first start applies up to 50,000 resources.
+const READY_TIMEOUT: Duration = Duration::from_mins(10);
+/// The operator's `preStop` hook, during which a pod serves but gets no new connections.
+const PRE_STOP_TIME: Duration = Duration::from_secs(5);
 
 pub struct Cluster {
     /// Oldest first, each with its port for browsers.
@@ -92,6 +96,7 @@ impl Cluster {
         let https = Arc::new(Port::reserve()?);
         let mut config = config.shared_store(&self.database.url, &format!("node-{}", self.started_nodes), TTL);
         config.args.push(format!("--https={}", https.addr()).into());
+        config.ready_timeout = READY_TIMEOUT;
         if self.rebalancing == Rebalancing::Off {
             config.env.push(("WARREN_C2S_REBALANCE", "0".into()));
         }
@@ -111,8 +116,15 @@ impl Cluster {
 
     /// One step of a rolling update without surge, as in a StatefulSet.
     pub async fn replace_oldest(&mut self) -> Result<()> {
-        self.remove_oldest()?.stop().await?;
+        self.stop_oldest().await?;
         self.grow_to(self.nodes.len() + 1).await
+    }
+
+    /// Stops a node as Kubernetes stops its pod.
+    pub async fn stop_oldest(&mut self) -> Result<()> {
+        let mut node = self.remove_oldest()?;
+        sleep(PRE_STOP_TIME).await;
+        node.stop().await
     }
 
     /// Takes a node out of the load balancer. The caller stops it.

@@ -5,11 +5,12 @@ use std::fmt::Write;
 use std::net::SocketAddr;
 use std::ops::{Deref, DerefMut};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result};
 
 use super::{Connector, DirectClient};
-use crate::node::{NodeProcess, program};
+use crate::node::{NodeProcess, READY_TIMEOUT, program};
 use crate::peers::{Ca, Port, RunDir, child::Program};
 
 /// The domain of the accounts.
@@ -44,6 +45,8 @@ pub struct DirectConfig {
     pub args: Vec<OsString>,
     /// Further environment variables. Unlike a flag, an earlier release ignores one that it does not know.
     pub env: Vec<(&'static str, OsString)>,
+    /// The time allowed for the first start.
+    pub ready_timeout: Duration,
 }
 
 impl Default for DirectConfig {
@@ -59,6 +62,7 @@ impl Default for DirectConfig {
             store: None,
             args: Vec::new(),
             env: Vec::new(),
+            ready_timeout: READY_TIMEOUT,
         }
     }
 }
@@ -93,7 +97,8 @@ impl DirectConfig {
         ca.issue_server_only(&[self.domain])?;
         let ports = [Port::reserve()?, Port::reserve()?, Port::reserve()?];
         self.write_manifests(dir.path())?;
-        let process = NodeProcess::start(self.program(dir.path(), &ca, &ports)?, ports[0].addr()).await?;
+        let program = self.program(dir.path(), &ca, &ports)?;
+        let process = NodeProcess::start_within(self.ready_timeout, program, ports[0].addr()).await?;
         Ok(DirectNode { process, config: self, ports, ca, dir })
     }
 

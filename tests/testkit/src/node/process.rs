@@ -12,7 +12,7 @@ use crate::peers::Child;
 use crate::peers::child::Program;
 
 /// The time allowed from process start to readiness. It is generous because of busy machines.
-const READY_TIMEOUT: Duration = Duration::from_secs(40);
+pub const READY_TIMEOUT: Duration = Duration::from_secs(40);
 /// The time allowed from SIGTERM to exit.
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 /// The number of earlier runs whose output a failure report includes.
@@ -30,8 +30,13 @@ pub struct NodeProcess {
 impl NodeProcess {
     /// Starts `program`, whose admin listener is at `admin`, and waits until it is ready.
     pub async fn start(program: Program, admin: SocketAddr) -> Result<Self> {
+        Self::start_within(READY_TIMEOUT, program, admin).await
+    }
+
+    /// Like [`Self::start`], for a site that needs longer.
+    pub async fn start_within(timeout: Duration, program: Program, admin: SocketAddr) -> Result<Self> {
         let mut process = Self { child: Child::start(program)?, admin, previous_reports: VecDeque::new() };
-        process.wait_until_ready().await?;
+        process.wait_until_ready(timeout).await?;
         Ok(process)
     }
 
@@ -41,11 +46,11 @@ impl NodeProcess {
         self.previous_reports.push_front(self.child.report());
         self.previous_reports.truncate(MAX_PREVIOUS_REPORTS);
         self.child = Child::start(program)?;
-        self.wait_until_ready().await
+        self.wait_until_ready(READY_TIMEOUT).await
     }
 
-    async fn wait_until_ready(&mut self) -> Result<()> {
-        let end = Instant::now() + READY_TIMEOUT;
+    async fn wait_until_ready(&mut self, timeout: Duration) -> Result<()> {
+        let end = Instant::now() + timeout;
         loop {
             let reason = match self.get("/ready").await {
                 Ok((200, _)) => return Ok(()),
@@ -57,7 +62,7 @@ impl NodeProcess {
                 sleep(Duration::from_millis(50)).await;
                 bail!("muc-node exited during startup\n{}", self.report());
             }
-            ensure!(Instant::now() < end, "muc-node is not ready after {READY_TIMEOUT:?}: {reason}\n{}", self.report());
+            ensure!(Instant::now() < end, "muc-node is not ready after {timeout:?}: {reason}\n{}", self.report());
             sleep(Duration::from_millis(20)).await;
         }
     }
