@@ -12,6 +12,7 @@ mod paired;
 mod peers;
 mod previous;
 mod reconnect;
+mod rough;
 mod sites;
 mod users;
 
@@ -27,7 +28,7 @@ use self::sites::{Profile, Sites};
 use self::users::Text;
 use crate::{Bound, Limit};
 
-const GROUPS: [&str; 2] = ["link", "link-auto"];
+const GROUPS: [&str; 3] = ["link", "link-auto", "link-rough"];
 /// The sites of all measurements would otherwise start at once, and compete for the CPU.
 const START_INTERVAL: Duration = Duration::from_secs(4);
 type Measurement = fn() -> Result<Vec<Bound>>;
@@ -50,9 +51,17 @@ const MEASUREMENTS: &[(&str, Measurement)] = &[
     ("link-auto-address", || Ok(auto::return_to_first_address())),
     ("link-auto-idle", || Ok(auto::idle_bytes("Satellite: idle megabytes a day", Shape::SATELLITE, 0.3))),
     ("link-auto-idle", || Ok(auto::idle_bytes("Fast: idle megabytes a day", Shape::FAST, 1.0))),
-    ("link-auto-message", peers::bytes_per_message),
+    ("link-auto-message", peers::bytes_per_frequent_message),
+    ("link-auto-message", peers::bytes_per_rare_message),
     ("link-auto-budget", auto::budget),
     ("link-auto-changes", || Ok(auto::random_changes())),
+    ("link-rough-long", || Ok(rough::long_round_trip())),
+    ("link-rough-bursts", || Ok(rough::bursts_of_loss())),
+    ("link-rough-shared", || Ok(rough::beside_download())),
+    ("link-rough-asymmetric", || Ok(rough::file_each_way())),
+    ("link-rough-windows", || Ok(rough::short_windows())),
+    ("link-rough-nat", || Ok(rough::idle_behind_nat())),
+    ("link-rough-proxy", || Ok(rough::outage_behind_proxy())),
     ("link-bytes", compact_bytes),
     ("link-bytes", xml_bytes),
     ("link-300", at_300_bits_per_second),

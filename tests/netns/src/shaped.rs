@@ -7,7 +7,7 @@
 mod medium;
 mod packet;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -117,6 +117,8 @@ impl ShapedLink {
             is_traced: std::env::var_os(TRACE_VARIABLE).is_some(),
             blocked: BTreeSet::new(),
             public_index: None,
+            nat_timeout: Duration::MAX,
+            last_used: BTreeMap::new(),
         }));
         let weak = Arc::downgrade(&relay);
         thread::spawn(move || {
@@ -172,6 +174,11 @@ impl ShapedLink {
         self.addresses.public(index)
     }
 
+    /// Makes the NAT forget a connection that is idle for this long, and drop its packets silently.
+    pub fn set_nat_timeout(&self, timeout: Duration) {
+        lock(&self.relay).nat_timeout = timeout;
+    }
+
     /// The traffic since the link was created.
     pub fn traffic(&self) -> Traffic {
         lock(&self.relay).traffic
@@ -190,6 +197,9 @@ struct Relay {
     blocked: BTreeSet<Ipv4Addr>,
     /// Selects the NAT's address, if there is a NAT.
     public_index: Option<u8>,
+    nat_timeout: Duration,
+    /// When the NAT last passed a packet, by the second host's port.
+    last_used: BTreeMap<u16, Instant>,
 }
 
 impl Relay {
@@ -216,11 +226,16 @@ impl Relay {
     }
 
     /// Applies the outages and the NAT to a packet that has crossed the medium.
-    fn route(&self, to: usize, mut packet: Packet) -> Option<Packet> {
+    fn route(&mut self, to: usize, mut packet: Packet) -> Option<Packet> {
         if self.is_cut || self.blocked.contains(&packet.source()) || self.blocked.contains(&packet.destination()) {
             return None;
         }
         let Some(public) = self.public_index.map(|index| self.addresses.public(index)) else { return Some(packet) };
+        let last_used = self.last_used.entry(packet.ports()[to]).or_insert_with(Instant::now);
+        if last_used.elapsed() >= self.nat_timeout && !packet.opens_connection() {
+            return None;
+        }
+        *last_used = Instant::now();
         if to == 0 {
             packet.set_source(public);
         } else if packet.destination() == public && !packet.opens_connection() {

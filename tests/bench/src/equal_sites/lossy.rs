@@ -11,7 +11,7 @@ use super::company::{Company, NAMES, NORTH, WEST};
 use super::{RUNS, SETTLE_TIME, median};
 use crate::{Bound, Limit};
 
-const SHAPE: Shape = Shape { loss_percent: 1, round_trip: Duration::from_millis(150), ..Shape::FAST };
+const SHAPE: Shape = Shape { loss_per_mille: 10, round_trip: Duration::from_millis(150), ..Shape::FAST };
 /// Longer than the keepalive interval, so that the links are also idle at times.
 const MESSAGE_INTERVAL: Duration = Duration::from_secs(2);
 

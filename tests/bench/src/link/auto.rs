@@ -14,15 +14,15 @@ use super::reconnect::block_on;
 use super::users::SENTENCES;
 use crate::Bound;
 
-const RUNS: usize = 3;
+pub const RUNS: usize = 3;
 /// About two minutes of a transfer on satellite.
 const ORIGINAL_BYTES_BESIDE_CHAT: u64 = 100_000;
-const CHAT_PAUSE: Duration = Duration::from_secs(3);
+pub const CHAT_PAUSE: Duration = Duration::from_secs(3);
 /// The time in which the sites acknowledge everything, measure the link, and exchange their first status.
-const SETTLE_TIME: Duration = Duration::from_secs(80);
+pub const SETTLE_TIME: Duration = Duration::from_secs(80);
 /// Includes one of the half-hourly probes.
 const IDLE_TIME: Duration = Duration::from_mins(30);
-const DAY: Duration = Duration::from_hours(24);
+pub const DAY: Duration = Duration::from_hours(24);
 const LARGE_FILE_BYTES: usize = 20_000_000;
 /// The bearer changes after this much traffic, when TCP's window has grown.
 const BYTES_BEFORE_FALL: u32 = 2_000_000;
@@ -38,7 +38,7 @@ pub fn pairing_on_hf_with_normal() -> Vec<Bound> {
 }
 
 pub fn pairing_on_lossy_radio() -> Vec<Bound> {
-    let shape = Shape { loss_percent: 5, turnaround: Some(Duration::from_secs(2)), ..Shape::RADIO };
+    let shape = Shape { loss_per_mille: 50, turnaround: Some(Duration::from_secs(2)), ..Shape::RADIO };
     median("Half-duplex radio, 5 % loss: the same", 120.0, Setup::Default, shape, first_message)
 }
 
@@ -93,7 +93,7 @@ pub fn chat_beside_photograph() -> Vec<Bound> {
 }
 
 /// Returns the time in which a message reaches the other site.
-async fn say(users: &mut [User; 2], from: usize, text: &str) -> Result<Duration> {
+pub async fn say(users: &mut [User; 2], from: usize, text: &str) -> Result<Duration> {
     let start = Instant::now();
     let id = users[from].post(&format!("<body>{text}</body>")).await?;
     users[1 - from].wait_for_id(&id).await?;
@@ -278,16 +278,7 @@ struct Runs {
 
 impl Runs {
     fn measure(setup: Setup, shape: Shape, measure: impl AsyncFn(&mut Pair) -> Result<f64> + Sync) -> Self {
-        let run = || {
-            block_on(async {
-                let mut pair = Pair::start(setup, shape).await?;
-                measure(&mut pair).await.inspect_err(|error| eprintln!("{error:#}\n{}", pair.report()))
-            })
-        };
-        let results = thread::scope(|scope| {
-            let threads = [(); RUNS].map(|()| scope.spawn(run));
-            threads.map(|thread| thread.join().unwrap_or_else(|_| Err(anyhow!("the run has panicked"))))
-        });
+        let results = side_by_side(setup, shape, measure);
         let mut sorted = results.each_ref().map(|result| result.as_ref().copied().unwrap_or(f64::INFINITY));
         sorted.sort_by(f64::total_cmp);
         let figures =
@@ -296,7 +287,24 @@ impl Runs {
     }
 }
 
-fn median(
+pub fn side_by_side<T: Send>(
+    setup: Setup,
+    shape: Shape,
+    measure: impl AsyncFn(&mut Pair) -> Result<T> + Sync,
+) -> [Result<T>; RUNS] {
+    let run = || {
+        block_on(async {
+            let mut pair = Pair::start(setup, shape).await?;
+            measure(&mut pair).await.inspect_err(|error| eprintln!("{error:#}\n{}", pair.report()))
+        })
+    };
+    thread::scope(|scope| {
+        let threads = [(); RUNS].map(|()| scope.spawn(run));
+        threads.map(|thread| thread.join().unwrap_or_else(|_| Err(anyhow!("the run has panicked"))))
+    })
+}
+
+pub fn median(
     label: &'static str,
     limit: f64,
     setup: Setup,

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 use tokio::time::sleep;
-use warren_test_netns::{Lan, Shape, ShapedLink};
+use warren_test_netns::{Host, Lan, Shape, ShapedLink};
 use warren_testkit::direct::PASSWORD;
 use warren_testkit::direct::files::request_at;
 use warren_testkit::peers::{Child, Dns};
@@ -25,6 +25,7 @@ pub const SHIP: usize = 1;
 pub const TIMEOUT: Duration = Duration::from_mins(10);
 /// The accounts of each site, except with [`Setup::Paging`].
 pub const ACCOUNTS: usize = 5;
+pub const PROXY_PORT: u16 = 3128;
 const ROOM: &str = "ops";
 /// The web client's join, after which the room also notifies the user while absent.
 const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/>\
@@ -38,6 +39,8 @@ pub enum Setup {
     TwoAddresses,
     /// The same as `Default`, but both clocks are ahead by this time.
     ClocksAhead(Duration),
+    /// The same as `Default`, but the ship dials [`PROXY_PORT`] of its own address. The caller provides the proxy.
+    Proxied,
     /// The same as `Default`, with this profile.
     Profile(&'static str),
     /// The profile is `HF`, and the ship posts to a real ntfy server.
@@ -69,6 +72,7 @@ impl Pair {
         let mut flags = vec![format!("--address={}:{S2S_PORT}", link.addr(HUB))];
         match setup {
             Setup::Default => {}
+            Setup::Proxied => flags = vec![format!("--address={}", ship.addr(PROXY_PORT))],
             Setup::TwoAddresses => flags.push(format!("--address={}:{S2S_PORT}", link.second_addr())),
             Setup::ClocksAhead(offset) => {
                 [&mut hub, &mut ship].into_iter().try_for_each(|site| advance_clock(site, offset))?;
@@ -89,6 +93,10 @@ impl Pair {
         let joined_at = Instant::now();
         ship.command(&["peer", "join", code.trim()]).await?;
         Ok(Self { nodes, sites: [hub, ship], link, joined_at, ntfy, dns, _dir: dir })
+    }
+
+    pub fn host(&self, site: usize) -> &Host {
+        &self.sites[site].host
     }
 
     pub async fn restart(&mut self, site: usize) -> Result<()> {
@@ -187,7 +195,6 @@ impl Pair {
         Ok(path)
     }
 
-    /// Has no effect while the site fetches another version of the file.
     pub async fn request_original(&self, site: usize, path: &str) -> Result<()> {
         self.sites[site].request("POST", path, "", "").await.map(drop)
     }

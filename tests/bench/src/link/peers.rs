@@ -1,6 +1,6 @@
 //! Compares Warren with other federated chat servers on a satellite link.
 //!
-//! Five users on each of two sites share one room. They send 20 messages, one every 3 s. Each site then writes 30 during a
+//! Five users on each of two sites share one room. They send 100 messages, one every 3 s. Each site then writes 30 during a
 //! silent outage of three minutes. All servers use TLS with small keys, and all bytes are IP bytes in both directions.
 
 mod irc;
@@ -14,6 +14,7 @@ use tempfile::TempDir;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 use warren_test_netns::{Host, Lan, Shape, ShapedLink};
+use warren_testkit::direct::files::noise;
 use warren_testkit::peers::Ca;
 
 use self::irc::Irc;
@@ -24,12 +25,17 @@ use super::users::SENTENCES;
 use super::{at_most, information};
 use crate::Bound;
 
-const MESSAGES: u32 = 20;
-const MESSAGE_INTERVAL: Duration = Duration::from_secs(3);
-/// The time in which the servers finish the exchanges that follow a first connection.
-const START_TIME: Duration = Duration::from_secs(70);
+/// The number of messages, and the time between them.
+type Pace = (u32, Duration);
+
+const FREQUENT: Pace = (100, Duration::from_secs(3));
+const RARE: Pace = (6, Duration::from_mins(1));
+/// The time in which the servers finish the exchanges that follow a first connection. Warren's last is its first audit.
+const START_TIME: Duration = Duration::from_secs(330);
 /// The time in which the servers send their delayed acknowledgements.
 const SETTLE_TIME: Duration = Duration::from_secs(40);
+/// About 50 bytes.
+const WORDS_PER_MESSAGE: usize = 9;
 const OUTAGE: Duration = Duration::from_mins(3);
 const OUTAGE_MESSAGES: u32 = 60;
 /// A message that has not arrived by then counts as lost.
@@ -117,7 +123,11 @@ impl Chat for Warren {
 async fn send(chat: &mut impl Chat, number: u32) -> Result<(usize, String)> {
     let number = usize::try_from(number)?;
     let site = 1 - number % 2;
-    let text = format!("{number}. {}", SENTENCES[number % SENTENCES.len()]);
+    // A sentence that repeats would cost a server with stream compression nearly nothing.
+    let words: Vec<_> = SENTENCES.iter().flat_map(|sentence| sentence.split(' ')).collect();
+    let picks = noise(WORDS_PER_MESSAGE, u64::try_from(number)?);
+    let picked: Vec<_> = picks.into_iter().map(|pick| words[usize::from(pick) % words.len()]).collect();
+    let text = format!("{number}. {}", picked.join(" "));
     Ok((1 - site, chat.send(site, number / 2 % ACCOUNTS, &text).await?))
 }
 
@@ -127,23 +137,30 @@ struct Conversation {
     median_delay: Duration,
 }
 
-async fn converse(chat: &mut impl Chat) -> Result<Conversation> {
+async fn converse(chat: &mut impl Chat, (messages, interval): Pace) -> Result<Conversation> {
     let (to, key) = send(chat, 0).await?;
     chat.receive(to, &key).await?;
     let first_message_bytes = chat.link().traffic().ip_bytes;
-    sleep(START_TIME).await;
+    // The first message of each user is larger, because the compression does not know the name yet.
+    let start = Instant::now();
+    let warm_up = 2 * u32::try_from(ACCOUNTS)?;
+    for number in 1..=warm_up {
+        let (to, key) = send(chat, number).await?;
+        chat.receive(to, &key).await?;
+    }
+    sleep_until(start + START_TIME).await;
     let before = chat.link().traffic();
     let mut delays = Vec::new();
-    for number in 1..=MESSAGES {
+    for number in warm_up + 1..=warm_up + messages {
         let start = Instant::now();
         let (to, key) = send(chat, number).await?;
         chat.receive(to, &key).await?;
         delays.push(start.elapsed());
-        sleep_until(start + MESSAGE_INTERVAL).await;
+        sleep_until(start + interval).await;
     }
-    sleep(SETTLE_TIME).await;
+    sleep(SETTLE_TIME.saturating_sub(interval)).await;
     delays.sort();
-    let bytes_per_message = f64::from(chat.link().traffic().since(before).ip_bytes) / f64::from(MESSAGES);
+    let bytes_per_message = f64::from(chat.link().traffic().since(before).ip_bytes) / f64::from(messages);
     Ok(Conversation { first_message_bytes, bytes_per_message, median_delay: delays[delays.len() / 2] })
 }
 
@@ -153,7 +170,7 @@ async fn outlast_outage(chat: &mut impl Chat) -> Result<String> {
     let start = Instant::now();
     let mut late = Vec::new();
     for number in 1..=OUTAGE_MESSAGES {
-        late.push(send(chat, MESSAGES + number).await?);
+        late.push(send(chat, 2 * FREQUENT.0 + number).await?);
         sleep_until(start + OUTAGE * number / OUTAGE_MESSAGES).await;
     }
     chat.link().restore();
@@ -170,14 +187,14 @@ async fn outlast_outage(chat: &mut impl Chat) -> Result<String> {
 async fn measure(label: &'static str, chat: Result<impl Chat>) -> Result<Bound> {
     let mut chat = chat.context(label)?;
     let Conversation { first_message_bytes, bytes_per_message, median_delay } =
-        converse(&mut chat).await.context(label)?;
+        converse(&mut chat, FREQUENT).await.context(label)?;
     let outage = outlast_outage(&mut chat).await.context(label)?;
     let figures =
         format!("{first_message_bytes} bytes until the first message, median delay {median_delay:.1?}, {outage}");
     Ok(information(label, bytes_per_message, figures))
 }
 
-fn side_by_side<T: Send, const N: usize>(runs: [fn() -> Result<T>; N]) -> Result<Vec<T>> {
+fn side_by_side<T: Send, const N: usize>(runs: [&(dyn Fn() -> Result<T> + Sync); N]) -> Result<Vec<T>> {
     thread::scope(|scope| {
         let threads = runs.map(|run| scope.spawn(run));
         threads.into_iter().map(|thread| thread.join().map_err(|_| anyhow!("a run has panicked"))?).collect()
@@ -186,22 +203,31 @@ fn side_by_side<T: Send, const N: usize>(runs: [fn() -> Result<T>; N]) -> Result
 
 pub fn compare() -> Result<Vec<Bound>> {
     side_by_side([
-        || block_on(async { measure("Warren: bytes per message", Warren::start().await).await }),
-        || block_on(async { measure("Synapse: the same", Matrix::start(Settings::Default).await).await }),
-        || block_on(async { measure("Synapse, tuned: the same", Matrix::start(Settings::Tuned).await).await }),
-        || block_on(async { measure("ngIRCd: the same", Irc::start(Settings::Default).await).await }),
-        || block_on(async { measure("ngIRCd, tuned: the same", Irc::start(Settings::Tuned).await).await }),
+        &|| block_on(async { measure("Warren: bytes per message", Warren::start().await).await }),
+        &|| block_on(async { measure("Synapse: the same", Matrix::start(Settings::Default).await).await }),
+        &|| block_on(async { measure("Synapse, tuned: the same", Matrix::start(Settings::Tuned).await).await }),
+        &|| block_on(async { measure("ngIRCd: the same", Irc::start(Settings::Default).await).await }),
+        &|| block_on(async { measure("ngIRCd, tuned: the same", Irc::start(Settings::Tuned).await).await }),
     ])
 }
 
+pub fn bytes_per_frequent_message() -> Result<Vec<Bound>> {
+    bytes_per_message("Satellite: bytes per message, one every 3 s, against ngIRCd", FREQUENT, 1.3)
+}
+
+pub fn bytes_per_rare_message() -> Result<Vec<Bound>> {
+    bytes_per_message("The same, one a minute", RARE, 2.0)
+}
+
 /// Compares the medians of three runs.
-pub fn bytes_per_message() -> Result<Vec<Bound>> {
-    let warren = || block_on(async { Ok(converse(&mut Warren::start().await?).await?.bytes_per_message) });
-    let irc = || block_on(async { Ok(converse(&mut Irc::start(Settings::Tuned).await?).await?.bytes_per_message) });
-    let mut results = side_by_side([warren, warren, warren, irc, irc, irc])?;
+fn bytes_per_message(label: &'static str, pace: Pace, limit: f64) -> Result<Vec<Bound>> {
+    let warren = || block_on(async { Ok(converse(&mut Warren::start().await?, pace).await?.bytes_per_message) });
+    let irc =
+        || block_on(async { Ok(converse(&mut Irc::start(Settings::Tuned).await?, pace).await?.bytes_per_message) });
+    let mut results = side_by_side([&warren, &warren, &warren, &irc, &irc, &irc])?;
     let (warren, irc) = results.split_at_mut(3);
     warren.sort_by(f64::total_cmp);
     irc.sort_by(f64::total_cmp);
     let figures = format!("Warren {warren:.0?}, ngIRCd {irc:.0?}");
-    Ok(vec![at_most("Satellite: bytes per message, against ngIRCd", warren[1] / irc[1], 1.7, figures)])
+    Ok(vec![at_most(label, warren[1] / irc[1], limit, figures)])
 }

@@ -10,12 +10,16 @@ use fastrand::Rng;
 pub struct Shape {
     /// The rate of each direction. It applies to whole IP packets, including their headers.
     pub bits_per_second: u32,
+    /// Replaces that rate for the packets from end 1.
+    pub return_bits_per_second: Option<u32>,
     /// The propagation delay of both directions together. The time to transmit a packet is added to it.
     pub round_trip: Duration,
     /// The drop-tail queue in front of each direction, as in a modem or a router.
     pub queue_bytes: usize,
     /// The share of packets that are transmitted, but do not arrive.
-    pub loss_percent: u8,
+    pub loss_per_mille: u16,
+    /// Once in this time, both directions lose all packets for a random time of up to [`Shape::MAX_BURST`].
+    pub burst_interval: Option<Duration>,
     /// Makes the link half duplex. A change of direction then takes this long.
     pub turnaround: Option<Duration>,
 }
@@ -30,17 +34,40 @@ impl Shape {
     /// A high-frequency radio.
     pub const HF: Self = Self::new(300, Duration::from_secs(4));
 
+    /// A satellite in low orbit, which hands its terminals over every 15 s.
+    pub const LOW_ORBIT: Self = Self { loss_per_mille: 1, burst_interval: Some(Duration::from_secs(15)), ..Self::FAST };
+    /// The longest burst of loss.
+    pub const MAX_BURST: Duration = Duration::from_secs(2);
+
     /// A full-duplex link without loss, and with queues of 64 KiB.
     ///
     /// # Panics
     /// If the rate is zero.
     pub const fn new(bits_per_second: u32, round_trip: Duration) -> Self {
         assert!(bits_per_second > 0, "the rate of a link must be positive");
-        Self { bits_per_second, round_trip, queue_bytes: 64 << 10, loss_percent: 0, turnaround: None }
+        Self {
+            bits_per_second,
+            round_trip,
+            return_bits_per_second: None,
+            queue_bytes: 64 << 10,
+            loss_per_mille: 0,
+            burst_interval: None,
+            turnaround: None,
+        }
     }
 
-    fn transmission_time(self, bytes: usize) -> Duration {
-        Duration::from_secs(8) * u32::try_from(bytes).unwrap_or(u32::MAX) / self.bits_per_second
+    fn transmission_time(self, from: usize, bytes: usize) -> Duration {
+        let rate = self.return_bits_per_second.filter(|_| from == 1).unwrap_or(self.bits_per_second);
+        Duration::from_secs(8) * u32::try_from(bytes).unwrap_or(u32::MAX) / rate
+    }
+
+    /// Each burst ends with its interval.
+    fn is_in_burst(self, time: Duration, seed: u64) -> bool {
+        self.burst_interval.is_some_and(|interval| {
+            let number = u32::try_from(time.as_millis() / interval.as_millis()).unwrap_or_default();
+            let length = Self::MAX_BURST.mul_f64(Rng::with_seed(seed ^ u64::from(number)).f64());
+            time + length >= interval * (number + 1)
+        })
     }
 }
 
@@ -48,6 +75,7 @@ impl Shape {
 #[derive(Debug)]
 pub struct Medium {
     shape: Shape,
+    seed: u64,
     rng: Rng,
     /// Indexed by the sending end.
     directions: [Direction; 2],
@@ -68,7 +96,7 @@ struct Direction {
 impl Medium {
     /// `seed` decides which packets are lost.
     pub fn new(shape: Shape, seed: u64) -> Self {
-        Self { shape, rng: Rng::with_seed(seed), directions: Default::default(), turn: (0, Duration::ZERO) }
+        Self { shape, seed, rng: Rng::with_seed(seed), directions: Default::default(), turn: (0, Duration::ZERO) }
     }
 
     /// Returns false if the queue is full, which drops the packet.
@@ -106,8 +134,8 @@ impl Medium {
             let direction = &mut self.directions[from];
             let Some((_, packet)) = direction.queue.pop_front() else { return };
             direction.queued_bytes -= packet.len();
-            direction.busy_until = start + self.shape.transmission_time(packet.len());
-            if self.rng.u8(..100) >= self.shape.loss_percent {
+            direction.busy_until = start + self.shape.transmission_time(from, packet.len());
+            if self.rng.u16(..1000) >= self.shape.loss_per_mille && !self.shape.is_in_burst(start, self.seed) {
                 direction.in_flight.push_back((direction.busy_until + self.shape.round_trip / 2, packet));
             }
             if from != self.turn.0 {

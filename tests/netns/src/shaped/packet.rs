@@ -51,6 +51,11 @@ impl Packet {
         self.field(DESTINATION_OFFSET).into()
     }
 
+    /// The source port and the destination port.
+    pub(super) fn ports(&self) -> [u16; 2] {
+        [0, 2].map(|offset| u16::from_be_bytes(self.field(self.tcp_offset + offset)))
+    }
+
     pub(super) fn opens_connection(&self) -> bool {
         self.flags() & (SYN | ACK) == SYN
     }
@@ -87,7 +92,7 @@ impl Packet {
 
 impl fmt::Display for Packet {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [from, to] = [0, 2].map(|offset| u16::from_be_bytes(self.field(self.tcp_offset + offset)));
+        let [from, to] = self.ports();
         let sequence = u32::from_be_bytes(self.field(self.tcp_offset + 4));
         write!(f, "{}:{from} > {}:{to}, sequence {sequence}, ", self.source(), self.destination())?;
         write!(f, "flags {:#04x}, {} bytes, payload {}", self.flags(), self.ip_bytes(), self.payload_bytes())

@@ -31,6 +31,19 @@ fn directions_of_a_full_duplex_link_are_independent() {
 }
 
 #[test]
+fn return_direction_can_have_a_lower_rate() {
+    assert_eq!(arrivals(Shape { return_bits_per_second: Some(200), ..SHAPE }, &[(0, 0), (0, 1)]), [(2, 0), (5, 1)]);
+}
+
+#[test]
+fn bursts_lose_only_the_packets_at_the_end_of_their_intervals() {
+    let sends: Vec<_> = (0..1500).map(|second| (second, 0)).collect();
+    let arrived = arrivals(Shape { burst_interval: Some(Duration::from_secs(15)), ..SHAPE }, &sends);
+    let lost: Vec<_> = (0..1500).filter(|second| !arrived.contains(&(second + 2, 0))).collect();
+    assert!((30..70).contains(&lost.len()) && lost.iter().all(|second| second % 15 == 14), "{lost:?}");
+}
+
+#[test]
 fn full_queue_drops_packets_until_it_has_drained() {
     let shape = Shape { queue_bytes: 200, ..SHAPE };
     // The first packet leaves the queue at once.
@@ -48,7 +61,7 @@ fn half_duplex_link_sends_a_burst_in_one_turn() {
 
 #[test]
 fn lost_packets_use_the_link_too() {
-    let shape = Shape { loss_percent: 5, queue_bytes: 200_000, ..SHAPE };
+    let shape = Shape { loss_per_mille: 50, queue_bytes: 200_000, ..SHAPE };
     let arrivals = arrivals(shape, &vec![(0, 0); 2000]);
     assert!((1860..1940).contains(&arrivals.len()), "{} packets arrived", arrivals.len());
     assert!(arrivals.last().is_some_and(|(second, _)| *second > 1995));

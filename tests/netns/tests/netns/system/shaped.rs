@@ -112,6 +112,17 @@ fn new_public_address_silences_a_connection_until_the_ship_sends() {
 }
 
 #[test]
+fn nat_forgets_an_idle_connection() {
+    let ends = Ends::new();
+    ends.link.change_public_addr();
+    let (hub, mut ship) = ends.connect(ends.link.addr(0));
+    ends.link.set_nat_timeout(SILENCE);
+    std::thread::sleep(2 * SILENCE);
+    ship.write_all(b"1").unwrap();
+    assert_eq!(read_byte(&hub, SILENCE), Err(ErrorKind::WouldBlock));
+}
+
+#[test]
 fn nat_accepts_no_incoming_connection() {
     let ends = Ends::new();
     let listener = ends.ship.run(|| TcpListener::bind((Ipv4Addr::UNSPECIFIED, 0)).unwrap()).unwrap();
