@@ -100,6 +100,10 @@ impl Host for WebHost {
         Box::pin(actions::fetch_file(&self.api, room, id))
     }
 
+    fn is_budget_spent(&self, peer: &str) -> bool {
+        self.api.health().observations().is_budget_spent(peer)
+    }
+
     fn set_started(&self) {
         self.api.health().set_web_starting(false);
     }

@@ -84,6 +84,13 @@ impl Observations {
         *lock(&self.sample) = Some(Arc::new(sample));
     }
 
+    /// Whether the link to the peer `domain` has used its daily budget.
+    pub(crate) fn is_budget_spent(&self, domain: &str) -> bool {
+        let sample = lock(&self.sample).clone().unwrap_or_default();
+        let peer = sample.peers.iter().find(|peer| peer.summary.domain == domain);
+        peer.and_then(|peer| peer.summary.link?.today).is_some_and(|today| today.spent)
+    }
+
     /// What the whole site knows about its peers. It is empty unless this node is the leader.
     pub(crate) fn fleet(&self) -> Arc<fleet::Sites> {
         lock(&self.fleet).clone()

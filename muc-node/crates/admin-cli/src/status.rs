@@ -71,7 +71,10 @@ impl Report<'_> {
         let service = if domain.is_empty() { "The service" } else { self.status.site_name(domain) };
         let errors = problems.iter().filter(|problem| problem.severity == Severity::Error).count();
         let warnings = counted(problems.len() - errors, "warning");
+        let unreachable = self.status.peers.iter().filter(|peer| peer.state_name() == "Unreachable").count();
         console.line(match (errors, problems.len()) {
+            // An outage is a problem only once a room has noticed it.
+            (0, 0) if unreachable > 0 => format!("{service} works, but cannot reach {}.", counted(unreachable, "site")),
             (0, 0) => format!("{service} is healthy."),
             (0, _) => format!("{service} works, with {warnings}."),
             _ if !self.status.is_degraded() => {
@@ -450,6 +453,13 @@ rooms.lit is degraded, and users are affected: 1 error, 1 warning.
         let entries: Vec<_> = text.lines().filter(|line| line.starts_with(['×', '!'])).collect();
         assert_eq!(entries, ["× Office (hq.lit) is Unreachable"]);
         assert!(text.ends_with("RV Aurora works, but cannot reach 1 site. Messages wait for the link.\n"), "{text}");
+    }
+
+    #[test]
+    fn site_with_an_unreachable_peer_is_not_called_healthy() {
+        let peers = json!([{"domain": "hq.lit", "site": {"state": "Offline"}}]);
+        let text = render(json!({"domain": "ship.lit", "peers": peers}));
+        assert!(text.contains("is Unreachable") && text.ends_with("works, but cannot reach 1 site.\n"), "{text}");
     }
 
     #[tokio::test]

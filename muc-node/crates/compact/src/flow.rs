@@ -6,9 +6,11 @@
 //! - `window`: how much data may be unacknowledged
 //! - `gauge`: the rate and the round trip of this direction
 //! - `classifier`: whether the bearer is fast or slow
+//! - `keepalive`: how long a connection may be idle
 
 mod classifier;
 mod gauge;
+mod keepalive;
 mod window;
 
 use std::time::Duration;
@@ -18,6 +20,7 @@ use warren_model::Bearer;
 use self::classifier::Classifier;
 use self::gauge::Gauge;
 pub use self::gauge::{Measurement, Rate};
+use self::keepalive::Keepalive;
 pub use self::window::Window;
 
 /// The most data in one chunk. With its header, it fills one TLS record.
@@ -32,12 +35,18 @@ const STUCK_ROUND_TRIPS: u32 = 4;
 pub struct History {
     gauge: Gauge,
     classifier: Classifier,
+    keepalive: Keepalive,
 }
 
 impl History {
     /// The bearer, as last measured.
     pub fn bearer(&self) -> Option<Bearer> {
         self.classifier.bearer()
+    }
+
+    /// The round trip of an empty request, as last measured.
+    pub fn round_trip(&self) -> Option<Duration> {
+        self.gauge.round_trip()
     }
 }
 
@@ -60,6 +69,7 @@ impl Flow {
     /// Creates the flow of a new connection with this TCP segment size. Without probes, only traffic measures the link.
     pub fn new(segment_bytes: u16, sends_probes: bool, mut history: History, now: Duration) -> Self {
         history.gauge.on_connected();
+        history.keepalive.on_connected();
         Self {
             window: Window::new(segment_bytes, now),
             history,
@@ -94,7 +104,7 @@ impl Flow {
     /// Applies the passage of time. Call it before each use of the window, and at the [`Self::deadline`].
     pub fn tick(&mut self, now: Duration) {
         self.window.expire(now);
-        let History { gauge, classifier } = &mut self.history;
+        let History { gauge, classifier, .. } = &mut self.history;
         if let Some(round_trip) = gauge.round_trip() {
             let own = gauge.measurement().map(|it| it.rate);
             classifier.update(round_trip, own, self.peer.map(|it| it.rate), now);
@@ -114,6 +124,21 @@ impl Flow {
     /// Records a request that only tests whether the peer responds.
     pub fn send_keepalive(&mut self, now: Duration) {
         self.window.request(None, now);
+    }
+
+    /// The idle time before a keepalive: the profile's `default`, or less behind a NAT.
+    pub fn keepalive_interval(&self, default: Duration, now: Duration) -> Duration {
+        self.history.keepalive.interval(default, now)
+    }
+
+    /// Records that the outstanding request ends an idle time of `interval`.
+    pub fn on_idle_request(&mut self, interval: Duration) {
+        self.history.keepalive.on_sent(interval);
+    }
+
+    /// Records the loss of the connection. Returns the new keepalive interval, if a NAT is the likely cause.
+    pub fn on_lost(&mut self, now: Duration) -> Option<Duration> {
+        self.history.keepalive.on_lost(now)
     }
 
     /// When to call [`Self::send_probe`], provided that no data is waiting.
@@ -161,10 +186,13 @@ impl Flow {
 
     /// Records an acknowledgement. Returns the data that it covers, or `None` if no request is outstanding.
     pub fn acknowledge(&mut self, now: Duration) -> Option<usize> {
-        let sample = self.window.acknowledge(now)?;
+        let competes = self.sends_probes && self.history.gauge.has_capacity();
+        let sample = self.window.acknowledge(competes, self.inbound_bytes, now)?;
+        self.history.keepalive.on_acknowledged();
         let gauge = &mut self.history.gauge;
         let before = gauge.measurement();
-        gauge.record(&sample, self.inbound_bytes, now);
+        let has_met_padding = self.last_heartbeat + sample.round_trip > now;
+        gauge.record(&sample, self.inbound_bytes, has_met_padding, now);
         let is_news = gauge.measurement().is_some_and(|own| before.is_none_or(|before| own.differs_from(before)));
         if let Some(peer) = self.peer.filter(|_| is_news) {
             gauge.compare_rates(peer.rate, now);

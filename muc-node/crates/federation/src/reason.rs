@@ -110,6 +110,8 @@ pub enum Loss {
     NoResponse,
     /// The peer's sequence of stanzas has a gap, so a stanza was lost in transit.
     Gap,
+    /// The connection to the peer's site ended while a response was outstanding.
+    Interrupted,
     /// Too many stanzas are unacknowledged.
     Overflow,
     /// The room was loaded from the store, so stanzas may have been lost.
@@ -126,6 +128,7 @@ impl fmt::Display for Loss {
             Self::Timeout => "the peer did not respond within timers.ackTimeout",
             Self::NoResponse => "the peer does not respond",
             Self::Gap => "a stanza was lost in transit",
+            Self::Interrupted => "the connection to the peer was interrupted",
             Self::Overflow => "the peer has too many stanzas to acknowledge",
             Self::Reloaded => "the room was reloaded, and is reconnecting",
             Self::VouchChanged => "spec.vouch has changed, and the room is reconnecting",

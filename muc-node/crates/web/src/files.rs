@@ -110,7 +110,7 @@ async fn get(
     let respond = async {
         let file = load(&site, address.id()?).await?;
         if parameters.status.is_some() {
-            return Ok(progress::json(&file));
+            return Ok(progress::json(&site, &file));
         }
         if parameters.progress.is_some() {
             return Ok(progress::page(&site, &file));
@@ -143,7 +143,7 @@ async fn post(
 ) -> Response {
     let fetch = async { progress::fetch(&site, address.id()?).await };
     match fetch.await {
-        Ok(file) if parameters.status.is_some() => progress::json(&file),
+        Ok(file) if parameters.status.is_some() => progress::json(&site, &file),
         Ok(_) => redirect("?progress"),
         Err(refusal) => refuse(refusal, &request),
     }

@@ -9,6 +9,8 @@ pub(crate) const PROFILE_REMEDY: &str =
     "Set spec.profile: Auto in the FederationPeer on both sites, once both run release 0.4.0 or later.";
 const BUDGET_REMEDY: &str = "Chat continues, and the files follow after midnight UTC. To send them now, raise \
                              spec.dailyBudgetBytes in the FederationPeer of the site that sets it.";
+const BLOCKED_REMEDY: &str = "The link failed or slowed down during a transfer. On a slow bearer, that transfer's data blocks \
+                              it for a few minutes, and it then returns by itself. Otherwise check the network.";
 
 /// How the peer's profile differs from the measured bearer, if it does.
 pub(crate) fn profile_mismatch(config: &PeerConfig, link: PeerLink) -> Option<&'static str> {
@@ -20,6 +22,13 @@ pub(crate) fn profile_mismatch(config: &PeerConfig, link: PeerLink) -> Option<&'
         (false, true) => Some("its profile is Normal, so files and presence delay chat"),
         (true, false) => Some("its profile is for a slow link, so users miss presence and large files"),
         _ => None,
+    }
+}
+
+/// Names this site's own data as a possible cause of an outage.
+pub(super) fn explain_blocked(findings: &mut [Finding]) {
+    for finding in findings.iter_mut().filter(|finding| finding.reason == Reason::PeerUnreachable) {
+        finding.remedy = BLOCKED_REMEDY;
     }
 }
 

@@ -146,6 +146,9 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
         let failure = link.and_then(|link| link.stream_failures()?.outgoing(domain, now));
         site_state::report_unreachable_hub(config, &sample.summary, failure, &mut sample.findings);
         site_state::explain(config, &mut sample.summary, &mut sample.findings);
+        if matches!(link, Some(Link::S2s(streams)) if streams.may_be_blocked(domain)) {
+            links::explain_blocked(&mut sample.findings);
+        }
         let is_needed = sample.states.keys().any(|state| *state != PeeringState::Idle);
         standby::explain(config, &mut sample.summary, &mut sample.findings, is_needed);
         equal_sites::explain(node, config, &mut sample.findings);

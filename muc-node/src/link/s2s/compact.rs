@@ -9,6 +9,7 @@
 //! | [`adaptation`], [`budget`] | S2S thread | Publish the bearer and the day's bytes, and choose the timers |
 //! | [`links`], [`wire`] | Event loop | Connects the core's [relay](warren_node::relay) to the connections and the mesh |
 
+mod acks;
 mod adaptation;
 mod budget;
 mod chunk;

@@ -102,7 +102,7 @@ impl Open {
         let site = self.site.borrow();
         let peer = site.peers.get(&domain).filter(|_| !failure.reached_server());
         let failing_for = self.traffic.get(&domain).map(|traffic| traffic.failing_for());
-        let max_delay = peer.map_or(Duration::MAX, |peer| Redial::new(Tuning::of(peer), failing_for).max_pause());
+        let max_delay = peer.map_or(Duration::MAX, |peer| Redial::new(Tuning::of(peer), failing_for, None).max_pause());
         let Some(wait) = self.outgoing.on_failed(&domain, max_delay, now) else { return };
         if peer.is_none() || failures.outgoing(&domain, now).is_none_or(|last| last.error != failure.error) {
             tracing::info!(%domain, retry_ms = wait.as_millis(), "cannot open an S2S stream: {}", failure.error);

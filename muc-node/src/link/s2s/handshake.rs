@@ -1,6 +1,7 @@
 //! Opening an authenticated stream to another server: choosing an address, TLS, the choice between XML and the compact
 //! link, and dialback retries.
 
+mod race;
 mod timer;
 
 use std::collections::VecDeque;
@@ -28,7 +29,7 @@ use super::compact::handshake::{self as compact, Established, Outcome};
 use super::deny::is_denied;
 use super::failures::{DnsFailure, NoAddress, NoConnection, NotAuthenticated};
 use super::meter::Meter;
-use super::redial::{FIRST_QUICK_DELAY, QUICK_TIMEOUT, Redial};
+use super::redial::{FIRST_QUICK_DELAY, Redial};
 use super::resolve::{MAX_SERVERS, Resolver, Target, ip_literal};
 use super::traffic::Estimate;
 use super::tuning::Tuning;
@@ -37,6 +38,8 @@ use super::tuning::Tuning;
 const DIALBACK_BACKOFF: u32 = 4;
 /// The time allowed for trying the addresses of one domain, in connect timeouts. No further attempt starts after it.
 const DOMAIN_CONNECT_TIMEOUTS: u32 = 6;
+/// Before 0.4.0, a hub ends a slower handshake unless one of its peers has a slow profile.
+const OLD_HUB_HANDSHAKE_LIMIT: Duration = Duration::from_secs(15);
 /// With `Auto`, a longer TCP handshake suggests a bearer that cannot afford a post-quantum key exchange.
 const MAX_POST_QUANTUM_CONNECT_TIME: Duration = Duration::from_millis(500);
 
@@ -147,7 +150,9 @@ async fn begin<'a, N: Network>(
     if peer.pairing.as_ref().is_some_and(|pairing| !pairing.is_hub()) {
         bail!(NoConnection(anyhow!("the site is not connected, and only it can open the connection")));
     }
-    let redial = Redial::new(tuning, shared.traffic.get(domain).map(|traffic| traffic.failing_for()));
+    let traffic = shared.traffic.get(domain);
+    let round_trip = traffic.as_ref().and_then(|traffic| traffic.history()?.0.round_trip());
+    let redial = Redial::new(tuning, traffic.map(|traffic| traffic.failing_for()), round_trip);
     Ok(Handshake { shared, network, domain, peer, tuning, redial, purpose, is_committed })
 }
 
@@ -196,7 +201,7 @@ impl<N: Network> Handshake<'_, N> {
             let opened = match connected {
                 Ok(connected) => {
                     targets.retain(|other| *other != target);
-                    self.try_direct_tls_first(target, Some(connected)).await
+                    self.negotiate(target, connected).await
                 }
                 Err(error) => Err(error),
             };
@@ -253,7 +258,8 @@ impl<N: Network> Handshake<'_, N> {
                 meter.attribute_to(traffic);
             }
             let mut timer = Timer::new(self.tuning, self.redial, connect_time, meter, factor);
-            if let Some(mut opened) = self.try_stream(io, target.direct_tls, &mut timer).await? {
+            let result = self.try_stream(io, target.direct_tls, &mut timer).await;
+            if let Some(mut opened) = result.map_err(|error| self.explain_close(error, &timer))? {
                 match &mut opened {
                     Opened::Compact(established) => established.address = Some(target.addr),
                     _ => drop(timer.meter().take_socket()),
@@ -267,6 +273,24 @@ impl<N: Network> Handshake<'_, N> {
             tracing::debug!(domain = self.domain, ?waited, "no response to the dialback key; retrying on a new stream");
             factor *= DIALBACK_BACKOFF;
         }
+    }
+
+    /// Replaces the TLS library's text for a closed connection, which is a link to its manual.
+    fn explain_close(&self, error: anyhow::Error, timer: &Timer) -> anyhow::Error {
+        let kind = error.root_cause().downcast_ref::<io::Error>().map(io::Error::kind);
+        if kind == Some(io::ErrorKind::UnexpectedEof) || kind == Some(io::ErrorKind::ConnectionReset) {
+            if self.peer.pairing.is_some() && self.tuning.is_adaptive() && timer.elapsed() >= OLD_HUB_HANDSHAKE_LIMIT {
+                return anyhow!(
+                    "the hub closed the connection after {} s of the handshake. If it runs a release before 0.4.0, \
+                     upgrade it, or pair again with `peer invite --replace --profile slow`",
+                    timer.elapsed().as_secs()
+                );
+            }
+            if error.root_cause().to_string().contains("close_notify") {
+                return anyhow!("the peer closed the connection during the handshake");
+            }
+        }
+        error
     }
 
     /// Dialback needs the DNS on both sides, and cached records can hide a dead DNS server until this step. So look up
@@ -298,7 +322,7 @@ impl<N: Network> Handshake<'_, N> {
             for target in targets.iter().cycle().skip(first) {
                 sleep_until(next_at).await;
                 next_at += interval;
-                if let Ok(connected) = self.connect(target.addr, QUICK_TIMEOUT).await {
+                if let Ok(connected) = self.connect(target.addr, self.redial.quick_timeout()).await {
                     return (*target, connected);
                 }
             }

@@ -28,6 +28,7 @@ pub(super) struct Meter(Arc<Mutex<MeterState>>);
 #[derive(Debug)]
 struct MeterState {
     last_arrival: Instant,
+    has_received: bool,
     /// The connection's own counters, until its peer is known.
     traffic: Traffic,
     is_attributed: bool,
@@ -50,6 +51,7 @@ impl Meter {
     pub fn wrap(io: BoxedIo) -> (BoxedIo, Self) {
         let state = MeterState {
             last_arrival: Instant::now(),
+            has_received: false,
             traffic: Traffic::default(),
             is_attributed: false,
             socket: None,
@@ -89,6 +91,10 @@ impl Meter {
 
     pub fn last_arrival(&self) -> Instant {
         lock(&self.0).last_arrival
+    }
+
+    pub fn has_received(&self) -> bool {
+        lock(&self.0).has_received
     }
 
     /// Completes when no byte has arrived for `limit`, counted from this call at the earliest.
@@ -139,6 +145,7 @@ impl AsyncRead for Metered {
         if let received @ 1.. = (buf.filled().len() - before) as u64 {
             let mut state = lock(&self.meter.0);
             state.last_arrival = Instant::now();
+            state.has_received = true;
             state.traffic.add(Totals { sent: 0, received, ip_bytes: state.ip_bytes(received) }, true);
         }
         Poll::Ready(Ok(()))

@@ -10,6 +10,12 @@ use super::pairing::stored::Stored;
 use super::{Open, State, Streams};
 
 impl Streams {
+    /// Whether the data of an interrupted transfer may still block the link to a peer.
+    pub fn may_be_blocked(&self, domain: &str) -> bool {
+        let State::Open(open) = &self.state else { return false };
+        open.traffic.get(domain).is_some_and(|traffic| traffic.may_be_blocked())
+    }
+
     /// The encoding, traffic and measurements of the link to a peer.
     pub fn peer_link(&self, domain: &str) -> Option<PeerLink> {
         let State::Open(open) = &self.state else { return None };

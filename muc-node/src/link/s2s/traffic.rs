@@ -14,6 +14,9 @@ use warren_room::Site;
 use super::lock;
 use super::usage::DailyCount;
 
+/// A router's queue of 64 KiB takes almost four minutes at 2,400 bit/s.
+const MAX_BLOCKED_TIME: Duration = Duration::from_mins(5);
+
 /// The [`Traffic`] of each peer.
 #[derive(Clone, Debug, Default)]
 pub(super) struct TrafficTable(Arc<Mutex<BTreeMap<Box<str>, Traffic>>>);
@@ -62,6 +65,8 @@ struct TrafficState {
     today: DailyCount,
     /// The start of the first of the attempts that have failed in a row.
     failing_since: Option<Instant>,
+    /// When the last connection was lost, if much data was in transit then.
+    interrupted_at: Option<Instant>,
     /// The returns to a preferred address that have followed each other closely, and the time of the last.
     returns: Option<(u32, Instant)>,
 }
@@ -115,8 +120,8 @@ impl Traffic {
         lock(&self.0).history
     }
 
-    pub fn set_history(&self, history: History, origin: Instant) {
-        lock(&self.0).history = Some((history, origin));
+    pub fn set_history(&self, history: &History, origin: Instant) {
+        lock(&self.0).history = Some((*history, origin));
     }
 
     pub fn with_today<T>(&self, access: impl FnOnce(&mut DailyCount) -> T) -> T {
@@ -133,7 +138,18 @@ impl Traffic {
     }
 
     pub fn record_connection(&self) {
-        lock(&self.0).failing_since = None;
+        let mut state = lock(&self.0);
+        state.failing_since = None;
+        state.interrupted_at = None;
+    }
+
+    pub fn record_interrupted_transfer(&self) {
+        lock(&self.0).interrupted_at = Some(Instant::now());
+    }
+
+    /// Whether the data of the last connection may still fill a queue on the link.
+    pub fn may_be_blocked(&self) -> bool {
+        lock(&self.0).interrupted_at.is_some_and(|at| at.elapsed() < MAX_BLOCKED_TIME)
     }
 
     /// The number of returns to a preferred address in a row, unless the last is older than `max_age`.

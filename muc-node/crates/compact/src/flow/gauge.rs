@@ -3,6 +3,9 @@
 //! The shortest round trip identifies the bearer, and every acknowledgement checks it. After a change, padded requests of
 //! growing size measure the rate, until one takes noticeably longer than an empty request (variable packet size probing).
 //! Traffic that saturates the link measures the rate too.
+//!
+//! A burst of loss and other flows make single samples too low. A lower rate therefore counts only if a second sample
+//! confirms it.
 
 use std::time::Duration;
 
@@ -28,6 +31,10 @@ const MAX_QUIET_BYTES: usize = 100;
 /// The shortest saturation that measures the rate.
 const MIN_SATURATION_TIME: Duration = Duration::from_secs(4);
 const SATURATION_ROUND_TRIPS: u32 = 4;
+/// A longer delay is not the queue of another flow, and a larger probe could block the link for minutes.
+const MAX_FOREIGN_DELAY: Duration = Duration::from_secs(3);
+/// A lower rate is a new bearer, and not a share of a fast one.
+const MIN_SHARE_BYTES_PER_SECOND: u64 = FAST_BYTES_PER_SECOND / 4;
 
 /// The rate of chunk data in one direction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,8 +51,18 @@ impl Rate {
         Self { bytes_per_second: u64::try_from(rate).unwrap_or(u64::MAX).max(1), is_lower_bound }
     }
 
+    fn of_probe(bytes: usize, delay: Duration, is_quiet: bool) -> Self {
+        let rate = Self::of(bytes, delay, false);
+        // TCP's congestion window or other traffic may have caused the delay.
+        Self { is_lower_bound: rate.is_fast() || !is_quiet, ..rate }
+    }
+
     pub(super) fn is_fast(self) -> bool {
         self.bytes_per_second >= FAST_BYTES_PER_SECOND
+    }
+
+    fn is_far_below(self, other: Self) -> bool {
+        self.bytes_per_second < other.bytes_per_second / 2
     }
 
     /// Whether the difference is worth reporting.
@@ -95,6 +112,8 @@ enum Step {
     Confirm,
     /// A padded request. `first_result` is set if it repeats the previous one.
     Probe { bytes: usize, first_result: Option<Rate> },
+    /// An empty request, which shows whether the padding of the previous one has caused its `delay`.
+    Control { bytes: usize, delay: Duration, is_quiet: bool },
     /// None before the next check.
     Idle,
 }
@@ -123,6 +142,11 @@ pub(super) struct Gauge {
     restarted_at: Duration,
     check_at: Duration,
     doubtful_results: u32,
+    /// The last saturated rate, if it was much lower than `rate`.
+    unconfirmed_fall: Option<Rate>,
+    /// `rate` is the result of a fall that no probe has checked yet.
+    has_fallen: bool,
+    has_capacity: bool,
 }
 
 impl Gauge {
@@ -144,6 +168,11 @@ impl Gauge {
         Some(Measurement { round_trip: self.round_trip?, rate: self.rate? })
     }
 
+    /// Whether the bearer has been fast. Its rate may since have fallen to a share of it.
+    pub fn has_capacity(&self) -> bool {
+        self.has_capacity
+    }
+
     pub fn is_measuring(&self) -> bool {
         self.rate.is_none() || matches!(self.step, Step::Connect | Step::Confirm)
     }
@@ -154,7 +183,7 @@ impl Gauge {
             _ if self.awaits_probe => None,
             Step::Connect | Step::Confirm => is_alone.then_some(Duration::ZERO),
             _ if self.saturation.is_some() => None,
-            Step::Probe { .. } => Some(Duration::ZERO),
+            Step::Probe { .. } | Step::Control { .. } => Some(Duration::ZERO),
             Step::Idle => Some(self.check_at),
         }
     }
@@ -191,8 +220,9 @@ impl Gauge {
         }
     }
 
-    /// `inbound_bytes` is the data that has arrived since no request was last outstanding.
-    pub fn record(&mut self, sample: &Sample, inbound_bytes: usize, now: Duration) {
+    /// `inbound_bytes` is the data that has arrived since no request was last outstanding. `has_met_padding` tells
+    /// whether a probe of the peer has arrived during the round trip.
+    pub fn record(&mut self, sample: &Sample, inbound_bytes: usize, has_met_padding: bool, now: Duration) {
         self.awaits_probe &= sample.probe_bytes.is_none();
         if self.is_from_new_bearer(sample, inbound_bytes) {
             self.restart(sample, now);
@@ -208,6 +238,15 @@ impl Gauge {
                 let is_quiet = sample.bytes_ahead + inbound_bytes <= MAX_QUIET_BYTES;
                 self.record_probe(bytes, sample.round_trip.saturating_sub(base), first_result, is_quiet, now);
             }
+            (Step::Control { bytes, delay, is_quiet }, Some(0)) => {
+                let own_delay = delay.saturating_sub(sample.round_trip.saturating_sub(base));
+                let was_alone = sample.is_alone && inbound_bytes == 0 && !has_met_padding;
+                if was_alone && own_delay < MIN_DELAY.min(delay / 2) && delay <= MAX_FOREIGN_DELAY {
+                    self.record_probe(bytes, own_delay, None, is_quiet, now);
+                } else {
+                    self.step = Step::Probe { bytes, first_result: Some(Rate::of_probe(bytes, delay, is_quiet)) };
+                }
+            }
             (Step::Idle, _)
                 if self.is_late(sample, inbound_bytes) && now >= self.restarted_at + base * RESTART_ROUND_TRIPS =>
             {
@@ -217,6 +256,10 @@ impl Gauge {
         }
         if sample.bytes > 0 {
             self.record_delivery(sample, base, inbound_bytes, now);
+        }
+        if let Some(rate) = self.rate {
+            self.has_capacity =
+                rate.is_fast() || self.has_capacity && rate.bytes_per_second >= MIN_SHARE_BYTES_PER_SECOND;
         }
     }
 
@@ -248,7 +291,7 @@ impl Gauge {
     /// `delay` is the time by which the padding has lengthened the round trip.
     fn record_probe(&mut self, bytes: usize, delay: Duration, first: Option<Rate>, is_quiet: bool, now: Duration) {
         if delay < MIN_DELAY {
-            let is_confirmed = self.rate.is_some_and(Rate::is_fast);
+            let is_confirmed = self.rate.is_some_and(Rate::is_fast) && !self.has_fallen;
             if bytes < LAST_PROBE_BYTES && !is_confirmed {
                 self.step = Step::Probe { bytes: bytes * PROBE_GROWTH, first_result: None };
                 return;
@@ -258,13 +301,11 @@ impl Gauge {
             }
             return self.finish_check(false, now);
         }
-        let mut rate = Rate::of(bytes, delay, false);
-        // TCP's congestion window or other traffic may have caused the delay.
-        rate.is_lower_bound = rate.is_fast() || !is_quiet;
+        let rate = Rate::of_probe(bytes, delay, is_quiet);
         let is_doubtful = !is_quiet || self.round_trip < Some(MIN_PLAUSIBLE_ROUND_TRIP);
         let is_news = self.rate.is_none_or(|known| known.differs_from(rate));
         if is_news && first.is_none() && self.round_trip < Some(SLOW_ROUND_TRIP) {
-            self.step = Step::Probe { bytes, first_result: Some(rate) };
+            self.step = Step::Control { bytes, delay, is_quiet };
             return;
         }
         // Other traffic and a busy machine can only delay a probe.
@@ -288,11 +329,15 @@ impl Gauge {
         let retry_delay = backoff.max(self.round_trip.unwrap_or_default() * 10);
         self.check_at = now + if is_doubtful { retry_delay.min(CHECK_INTERVAL) } else { CHECK_INTERVAL };
         self.doubtful_results = if is_doubtful { self.doubtful_results.saturating_add(1) } else { 0 };
+        self.has_fallen &= is_doubtful;
         self.step = Step::Idle;
     }
 
     fn record_delivery(&mut self, sample: &Sample, base: Duration, inbound_bytes: usize, now: Duration) {
         let bound = Rate { bytes_per_second: sample.bytes_per_second, is_lower_bound: true };
+        if self.rate.is_some_and(|known| !bound.is_far_below(known)) {
+            self.unconfirmed_fall = None;
+        }
         let is_news = match self.rate {
             None => bound.is_fast(),
             Some(known) if known.is_lower_bound => bound.bytes_per_second > known.bytes_per_second,
@@ -330,11 +375,17 @@ impl Gauge {
         self.saturation = None;
     }
 
-    fn record_saturated_rate(&mut self, rate: Rate, now: Duration) {
+    fn record_saturated_rate(&mut self, mut rate: Rate, now: Duration) {
+        let first = self.unconfirmed_fall.take();
         // A busy peer or a short outage also lowers the rate, so a probe follows the traffic.
-        let has_fallen = self.rate.is_none_or(|known| rate.bytes_per_second < known.bytes_per_second / 2);
+        let has_fallen = self.rate.is_none_or(|known| rate.is_far_below(known));
         let is_check_pending = self.check_at < now + RETRY_DELAY * 2;
         self.check_at = now + if has_fallen || is_check_pending { RETRY_DELAY } else { CHECK_INTERVAL };
+        if has_fallen && self.rate.is_some() {
+            let Some(first) = first else { return self.unconfirmed_fall = Some(rate) };
+            rate.bytes_per_second = rate.bytes_per_second.max(first.bytes_per_second);
+            self.has_fallen = true;
+        }
         self.rate = Some(rate);
     }
 }

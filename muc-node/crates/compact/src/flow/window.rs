@@ -9,9 +9,13 @@ use std::time::Duration;
 
 use super::MAX_CHUNK_BYTES;
 
-const MAX_WINDOW_BYTES: usize = 1 << 20;
+const MAX_WINDOW_BYTES: usize = 2 << 20;
 /// The queueing delay that the window allows is half a round trip, and at least this.
 const MIN_QUEUE_DELAY: Duration = Duration::from_millis(500);
+/// Another flow can fill the queue of a shared link, and a window that yields to all delay would starve. If the link has
+/// capacity, the window therefore keeps this size, up to a round trip of [`MAX_COMPETING_ROUND_TRIP`].
+const COMPETING_WINDOW_BYTES: u64 = 32 << 10;
+const MAX_COMPETING_ROUND_TRIP: Duration = Duration::from_secs(4);
 /// The chunks by which urgent and live messages may exceed the window.
 const RESERVE_CHUNKS: usize = 3;
 /// If one segment occupies the link for this long, a spare segment in its queue delays urgent messages too much.
@@ -22,6 +26,10 @@ const PROBE_SEGMENTS: u8 = 8;
 /// Data asks for an acknowledgement if nothing has tested the link for this long, so that an outage is noticed when it
 /// delays a message.
 const REQUEST_INTERVAL: Duration = Duration::from_secs(20);
+/// Data that has had two round trips to cross the link counts as delivered, until this many chunks of it need a request.
+/// Light chat then causes hardly any acknowledgements.
+const MAX_TRICKLED_CHUNKS: usize = 6;
+const MIN_TRICKLE_PAUSE: Duration = Duration::from_secs(1);
 /// A chunk of file data spans two segments only if they occupy the link for at most this long.
 const MAX_FILE_CHUNK_TIME: Duration = Duration::from_millis(1250);
 /// A larger window is tested again after this long without data, because the bearer may have changed.
@@ -31,11 +39,18 @@ const RESTART_IDLE_TIME: Duration = Duration::from_secs(2);
 /// acknowledgements, and stops with them when the bearer changes. A burst would fill the queue of the slower one.
 const UNUSED_TIME: Duration = Duration::from_millis(50);
 const UNUSED_SEGMENTS: usize = 8;
+/// The acknowledgements of such a window follow each other too quickly for a busy sender. Each would otherwise take away
+/// the space that the previous one has freed.
+const HUGE_WINDOW_BYTES: usize = 256 << 10;
 /// What the last acknowledgements of a fast bearer release goes to its successor. Beyond this size, the window therefore
 /// grows by only a quarter in each round trip, and its chunks grow more slowly.
 const LARGE_WINDOW_BYTES: usize = 16 << 10;
 /// A window that has shrunk by this factor drains once, to measure the round trip of what may be a new bearer.
 const DRAIN_FACTOR: usize = 4;
+/// So does a small window whose segments arrive this close together, this many times in a row. The link has capacity,
+/// so only the queue of another flow can keep the window small.
+const STARVED_SEGMENT_TIME: Duration = Duration::from_millis(30);
+const STARVED_ACKS: u8 = 16;
 /// This much data in transit counts as a backlog, even if the window has space for more.
 const BACKLOG_BYTES: usize = 32 << 10;
 /// The TLS record's framing and the chunk header.
@@ -61,6 +76,9 @@ pub struct Window {
     last_data: Duration,
     /// The data that was sent after the last request.
     unrequested: usize,
+    /// The part of that data which counts as delivered. It is not included in `unrequested`.
+    trickled: usize,
+    last_send: Duration,
     /// The data that `requests` cover.
     requested: usize,
     delivered: Delivered,
@@ -72,6 +90,7 @@ pub struct Window {
     last_ack_interval: Duration,
     /// The time for which a segment occupies the link, if that is at least [`SLOW_SEGMENT_TIME`].
     slow_segment_time: Option<Duration>,
+    starved_acks: u8,
     burst: Burst,
     smoothed_round_trip: Option<Duration>,
     bytes_per_second: Option<u64>,
@@ -144,12 +163,15 @@ impl Window {
             last_ack: now,
             last_data: now,
             unrequested: 0,
+            trickled: 0,
+            last_send: now,
             requested: 0,
             delivered: Delivered { bytes: 0, at: now, sent_at: now },
             base_round_trip: None,
             base_bytes: 0,
             last_ack_interval: Duration::MAX,
             slow_segment_time: None,
+            starved_acks: 0,
             burst: Burst::NONE,
             smoothed_round_trip: None,
             bytes_per_second: None,
@@ -187,7 +209,7 @@ impl Window {
     }
 
     fn is_draining(&self) -> bool {
-        self.peak_size > self.size * DRAIN_FACTOR
+        self.peak_size > self.size * DRAIN_FACTOR || self.starved_acks >= STARVED_ACKS
     }
 
     /// Whether `bytes` that end with an urgent or live message may be sent although the window is closed.
@@ -248,6 +270,12 @@ impl Window {
 
     /// Records a chunk with data. Returns whether it must request an acknowledgement.
     pub(super) fn send(&mut self, bytes: usize, now: Duration) -> bool {
+        let pause = now.saturating_sub(std::mem::replace(&mut self.last_send, now));
+        if self.requests.is_empty()
+            && self.smoothed_round_trip.is_some_and(|time| pause >= MIN_TRICKLE_PAUSE.max(time * 2))
+        {
+            self.trickled += std::mem::take(&mut self.unrequested);
+        }
         if self.requested + self.unrequested == 0 {
             self.delivered.at = now;
             self.delivered.sent_at = now;
@@ -255,7 +283,9 @@ impl Window {
         self.unrequested += bytes;
         let is_due = self.last_test.is_none_or(|last| now >= last + REQUEST_INTERVAL);
         let takes_last_place = self.slow_segment_time.is_some() && !self.is_open();
-        let requests = is_due || takes_last_place || self.unrequested >= self.chunk_bytes();
+        let has_much =
+            self.unrequested >= self.chunk_bytes() || self.trickled >= MAX_TRICKLED_CHUNKS * self.min_chunk_bytes;
+        let requests = is_due || takes_last_place || has_much;
         if requests {
             self.request(None, now);
         }
@@ -270,6 +300,7 @@ impl Window {
     /// Records a request that covers all data so far. A probe's padding does not count as data.
     pub(super) fn request(&mut self, probe_bytes: Option<usize>, now: Duration) {
         let bytes = std::mem::take(&mut self.unrequested);
+        self.trickled = 0;
         self.requested += bytes;
         self.last_test = Some(now);
         let fills_window = !self.requests.is_empty() && self.requested >= self.size;
@@ -285,10 +316,11 @@ impl Window {
         });
     }
 
-    /// Records an acknowledgement. Returns `None` if no request is outstanding.
-    pub(super) fn acknowledge(&mut self, now: Duration) -> Option<Sample> {
+    /// Records an acknowledgement. Returns `None` if no request is outstanding. If the window `competes`, it attributes
+    /// some delay to other flows. `inbound_bytes` is the data that has arrived since no request was last outstanding.
+    pub(super) fn acknowledge(&mut self, competes: bool, inbound_bytes: usize, now: Duration) -> Option<Sample> {
         // Acknowledgements that arrive together leave no time to use the space between them.
-        if std::mem::replace(&mut self.last_ack, now) < now {
+        if std::mem::replace(&mut self.last_ack, now) < now && self.size < HUGE_WINDOW_BYTES {
             self.drop_unused_space();
         }
         let request = self.requests.pop_front()?;
@@ -317,9 +349,9 @@ impl Window {
             is_alone: request.is_alone,
             is_backlogged: request.is_backlogged,
         };
-        let base = self.update_round_trips(&sample);
+        let base = self.update_round_trips(&sample, inbound_bytes);
         if request.bytes > 0 {
-            self.resize(&Sample { bytes_per_second: rate(micros), ..sample }, request.fills_window, base);
+            self.resize(&Sample { bytes_per_second: rate(micros), ..sample }, request.fills_window, competes, base);
         }
         if request.bytes >= self.min_chunk_bytes {
             self.last_data = now;
@@ -328,17 +360,20 @@ impl Window {
     }
 
     /// Returns the new base round trip.
-    fn update_round_trips(&mut self, sample: &Sample) -> Duration {
+    fn update_round_trips(&mut self, sample: &Sample, inbound_bytes: usize) -> Duration {
         let time = sample.round_trip;
         self.smoothed_round_trip = Some(self.smoothed_round_trip.map_or(time, |before| (before * 3 + time) / 4));
         let shows_delay = sample.is_alone && sample.probe_bytes.unwrap_or(0) == 0;
+        // If each side took the other's queue for the delay of the link, both windows would grow without a bound.
+        let is_peer_busy = inbound_bytes > RESTART_SEGMENTS * self.min_chunk_bytes;
         let base = match self.base_round_trip {
-            _ if shows_delay && self.is_draining() => time,
+            _ if shows_delay && self.is_draining() && !is_peer_busy => time,
             // Follow a link whose delay has grown, but slowly, because the other direction may have been busy.
             Some(base) if shows_delay && time > base => (base * 7 + time) / 8,
             base => base.unwrap_or(time).min(time),
         };
         if shows_delay {
+            self.starved_acks = 0;
             self.peak_size = 0;
         }
         if time == base {
@@ -347,7 +382,7 @@ impl Window {
         *self.base_round_trip.insert(base)
     }
 
-    fn resize(&mut self, sample: &Sample, fills_window: bool, base: Duration) {
+    fn resize(&mut self, sample: &Sample, fills_window: bool, competes: bool, base: Duration) {
         let intended_round_trip = base + (base / 2).max(MIN_QUEUE_DELAY);
         let measured = sample.bytes_per_second;
         // The window would double with each acknowledgement while an average follows a much slower bearer.
@@ -359,7 +394,9 @@ impl Window {
             rate => rate.unwrap_or_default().max(measured),
         };
         self.bytes_per_second = Some(rate);
-        let target = u128::from(rate) * intended_round_trip.as_millis() / 1000;
+        let bytes_in = |time: Duration| u128::from(rate) * time.as_millis() / 1000;
+        let share = if competes { bytes_in(MAX_COMPETING_ROUND_TRIP).min(COMPETING_WINDOW_BYTES.into()) } else { 0 };
+        let target = bytes_in(intended_round_trip).max(share);
         // A window grows only by what the link has just delivered.
         let growth = if self.size < LARGE_WINDOW_BYTES { sample.bytes } else { sample.bytes / 4 };
         let max = (self.size + growth).min(MAX_WINDOW_BYTES);
@@ -377,6 +414,8 @@ impl Window {
     fn record_ack_interval(&mut self, interval: Duration, bytes: usize) {
         let interval = scale(interval, self.min_chunk_bytes, bytes);
         let sample = interval.min(std::mem::replace(&mut self.last_ack_interval, interval));
+        let is_starved = sample <= STARVED_SEGMENT_TIME && self.size <= RESTART_SEGMENTS * self.min_chunk_bytes;
+        self.starved_acks = if is_starved { self.starved_acks.saturating_add(1) } else { 0 };
         let smoothed = self.slow_segment_time.map_or(sample, |before| (before * 3 + sample) / 4);
         self.slow_segment_time = (smoothed >= SLOW_SEGMENT_TIME).then_some(smoothed);
     }

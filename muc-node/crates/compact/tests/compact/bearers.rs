@@ -99,6 +99,71 @@ fn a_fall_during_a_file_resets_the_connection_once() {
 }
 
 #[test]
+fn a_file_that_nobody_has_requested_takes_its_share_of_a_rough_link_without_stopping() {
+    for (shape, bytes, min_percent) in [
+        (Shape::LOW_ORBIT, 60_000_000, 50),
+        (Shape::SHARED_VSAT, 1_500_000, 20),
+        (Shape::GEOSTATIONARY, 100_000_000, 30),
+    ] {
+        for start in 60..75 {
+            let mut model = Model::new(Shape { is_shared: false, ..shape });
+            model.run(Duration::from_secs(start));
+            model.set_shape(Some(shape));
+            model.sites[0].file_bytes = bytes;
+            model.sites[0].is_requested = false;
+            model.finish_files(shape.time_for(bytes) * 100 / min_percent);
+            assert_eq!(model.sites[0].stops, 0, "{shape:?}");
+            let slowest = model.sites.iter().flat_map(|site| &site.delays).max().unwrap();
+            assert!(*slowest < Duration::from_secs(5), "{shape:?}: {slowest:?}");
+        }
+    }
+}
+
+#[test]
+fn one_slow_sample_stops_no_file() {
+    let mut model = Model::new(Shape::new(1_000_000, 50));
+    model.run(Duration::from_mins(1));
+    model.sites[0].file_bytes = 14_000_000;
+    model.sites[0].is_requested = false;
+    for seconds in 10..20 {
+        model.run(Duration::from_secs(seconds / 2));
+        model.set_shape(Some(Shape::new(150_000, 50)));
+        model.run(Duration::from_secs(5));
+        model.set_shape(Some(Shape::new(1_000_000, 50)));
+    }
+    assert_eq!(model.sites[0].stops, 0);
+}
+
+#[test]
+fn a_file_that_a_slow_period_has_stopped_continues_after_it() {
+    let mut model = Model::new(Shape::FAST);
+    model.run(Duration::from_mins(1));
+    model.sites[0].file_bytes = 100_000_000;
+    model.sites[0].is_requested = false;
+    for bits_per_second in [10_000_000, 3_000_000, 1_000_000, 300_000] {
+        model.set_shape(Some(Shape::new(bits_per_second, 50)));
+        model.run(Duration::from_secs(14));
+    }
+    assert!(model.sites[0].stops > 0);
+    model.set_shape(Some(Shape::FAST));
+    model.finish_files(Duration::from_mins(3));
+}
+
+#[test]
+fn another_flow_does_not_make_an_idle_link_look_narrow() {
+    for start in 0..20 {
+        let mut model = Model::new(Shape { is_shared: false, ..Shape::SHARED_VSAT });
+        model.run(Duration::from_secs(start * 3));
+        model.set_shape(Some(Shape::SHARED_VSAT));
+        for _ in 0..40 {
+            model.run(Duration::from_mins(1));
+            let bearer = model.sites[1].bearer().unwrap();
+            assert!(bearer.bits_per_second >= 64_000, "at {:?}: {bearer:?}", model.now);
+        }
+    }
+}
+
+#[test]
 fn a_flapping_bearer_stays_slow_for_longer_and_longer() {
     let mut model = Model::new(Shape::FAST);
     for shape in [Shape::FAST, Shape::SATELLITE].into_iter().cycle().take(40) {
@@ -107,6 +172,30 @@ fn a_flapping_bearer_stays_slow_for_longer_and_longer() {
     }
     let changes = model.sites[0].classes.len();
     assert!((3..=24).contains(&changes), "{changes}");
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig { cases: 200, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    /// Each phase has a bearer and a duration in seconds. It may add to the file of each site.
+    #[test]
+    fn every_requested_file_arrives(phases in prop::collection::vec((0..6_usize, 1..90_u64, any::<[bool; 2]>()), 1..10)) {
+        let shapes =
+            [Shape::GEOSTATIONARY, Shape::LOW_ORBIT, Shape::SHARED_VSAT, Shape::ASYMMETRIC, Shape::SATELLITE, Shape::RADIO];
+        let mut model = Model::new(Shape::FAST);
+        let mut last = Shape::FAST;
+        for (index, seconds, has_files) in phases {
+            last = shapes[index];
+            model.set_shape(Some(last));
+            for (site, has_file) in model.sites.iter_mut().zip(has_files) {
+                site.file_bytes += if has_file { 1_500_000 } else { 0 };
+            }
+            model.run(Duration::from_secs(seconds));
+        }
+        // The files must get a sixth of the slower direction.
+        let bytes = model.sites.iter().map(|site| site.file_bytes).max().unwrap() as u64;
+        model.finish_files(PHASE + Duration::from_secs(bytes * 6) / last.return_bytes_per_second);
+    }
 }
 
 proptest! {

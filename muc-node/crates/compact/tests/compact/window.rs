@@ -136,6 +136,21 @@ fn the_window_fills_a_link_whose_delay_has_grown() {
 }
 
 #[test]
+fn chat_in_both_directions_requests_an_acknowledgement_only_every_few_kilobytes() {
+    let mut flow = Flow::new(536, true, History::default(), Duration::ZERO);
+    let mut requests = 0;
+    for second in (0..600).step_by(6) {
+        let now = Duration::from_secs(second);
+        if flow.send(90, now) {
+            requests += 1;
+            flow.acknowledge(now + Duration::from_millis(800)).unwrap();
+        }
+        flow.on_data(90, now + Duration::from_secs(3));
+    }
+    assert_eq!(requests, 3);
+}
+
+#[test]
 fn a_sender_that_has_paused_sends_no_burst() {
     let mut link = Saturated::new(536);
     link.run(1_250_000, Duration::from_millis(50), Duration::from_secs(10));

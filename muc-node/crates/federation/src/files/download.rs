@@ -15,12 +15,16 @@ use super::window::Wanted;
 use crate::{ReadId, Site, Writer};
 
 const MAX_RETRY_DELAY: Duration = Duration::from_hours(1);
+/// A transfer that has begun stops only if its rest exceeds a measured limit by this factor, because rates vary.
+const STOP_FACTOR: u64 = 4;
 
 /// The limits on the files from one peer.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// An original of which more is missing is fetched only for a user.
     pub automatic_bytes: u64,
+    /// The same for a transfer that has begun.
+    pub continued_bytes: u64,
     /// A larger original is never fetched.
     pub max_bytes: u64,
     pub quota: Quota,
@@ -32,19 +36,25 @@ impl Limits {
         let files = site.files.as_ref()?;
         let peer = site.peers.get(peer.domain().as_str())?;
         let mut quota = files.peer_quota(peer);
-        let mut automatic_bytes = files.auto_fetch_bytes(peer, site.quick_file_bytes.get(&peer.domain).copied());
+        let quick_bytes = site.quick_file_bytes.get(&peer.domain);
+        let limit = |factor| files.auto_fetch_bytes(peer, quick_bytes.map(|bytes| bytes.saturating_mul(factor)));
+        let mut automatic_bytes = limit(1);
+        let mut continued_bytes = limit(STOP_FACTOR);
         if peer.is_standby() || peer.is_primary() {
             // Each of the two holds all files of the other, unless an administrator has set a limit.
             quota.owner_bytes = peer.files.quota_bytes.unwrap_or(quota.site_bytes);
             automatic_bytes = peer.files.auto_fetch_bytes.unwrap_or(files.max_file_bytes);
+            continued_bytes = automatic_bytes;
         }
-        Some(Self { automatic_bytes, max_bytes: files.max_file_bytes, quota })
+        Some(Self { automatic_bytes, continued_bytes, max_bytes: files.max_file_bytes, quota })
     }
 
     /// Whether the rest of a file's original is fetched without a user's request.
     pub fn admits_automatically(&self, file: &FileRow) -> bool {
         let size = file.manifest.as_ref().map_or(0, |manifest| manifest.original.size);
-        size.saturating_sub(file.received(Variant::Original)) <= self.automatic_bytes
+        let received = file.received(Variant::Original);
+        let is_running = received > 0 && file.state == FileState::Waiting;
+        size.saturating_sub(received) <= if is_running { self.continued_bytes } else { self.automatic_bytes }
     }
 }
 

@@ -18,6 +18,10 @@ const MAX_ROUND_TRIP: Duration = Duration::from_secs(30);
 const MIN_BLOCK_BYTES: usize = 1024;
 /// One measurement changes the rate by at most this factor.
 const MAX_RATE_STEP: usize = 4;
+/// One block arrives while the next one waits in the sender's queue.
+const MIN_BLOCKS: usize = 2;
+/// A peer queues 16 requests, and one of them may be a ping.
+const MAX_BLOCKS: usize = 15;
 
 #[derive(Debug)]
 pub struct Pace {
@@ -63,6 +67,11 @@ impl Pace {
         self.bytes_in(PIECE_TIME).clamp(MIN_PIECE_BYTES, self.max_piece_bytes)
     }
 
+    /// Whether chat can wait behind a piece of this size.
+    pub(super) fn admits_piece(&self, bytes: usize) -> bool {
+        bytes <= self.max_piece_bytes
+    }
+
     /// The data that should be outstanding.
     fn window_bytes(&self) -> usize {
         self.bytes_in(self.round_trip.unwrap_or_default() + self.queue_time)
@@ -73,6 +82,13 @@ impl Pace {
         let piece = self.piece_bytes();
         let pieces = (self.window_bytes() / 2).max(MIN_BLOCK_BYTES).div_ceil(piece);
         pieces.min(MAX_BLOCK_PIECES.into()).min(MAX_BLOCK_BYTES / piece) * piece
+    }
+
+    /// The blocks that should be outstanding. More than the minimum cover a long round trip on a fast link.
+    pub(super) fn max_blocks(&self) -> usize {
+        // The surplus of half a round trip lets the measured rate grow.
+        let in_transit = self.bytes_in(self.round_trip.unwrap_or_default() * 3 / 2);
+        (MIN_BLOCKS + in_transit / MAX_BLOCK_BYTES).min(MAX_BLOCKS)
     }
 
     pub(super) fn record_response(&mut self, after: Duration) {

@@ -12,6 +12,7 @@ use super::signal::{Demand, Get, Lane, MAX_BLOCK_PIECES};
 
 /// The part of a preview that is requested with the manifest, which saves a round trip.
 const FIRST_BLOCK_BYTES: usize = 4096;
+const MAX_PREVIEW_BLOCKS: usize = 4;
 /// The interval between unanswered pings doubles this many times.
 const MAX_PING_DOUBLINGS: u32 = 4;
 const MAX_RATE_AGE: Duration = Duration::from_mins(1);
@@ -72,7 +73,7 @@ impl Block {
 #[derive(Debug)]
 pub struct Window {
     pub pace: Pace,
-    max_blocks: usize,
+    lane: Lane,
     blocks: Vec<Block>,
     next_number: u32,
     /// The time of the last response or ping. `None` if a ping is due at once.
@@ -83,8 +84,7 @@ pub struct Window {
 
 impl Window {
     pub fn new(lane: Lane, pace: Pace, first_number: u32) -> Self {
-        let max_blocks = if lane == Lane::Preview { 4 } else { 2 };
-        Self { pace, max_blocks, blocks: Vec::new(), next_number: first_number, quiet_since: None, pings: 0 }
+        Self { pace, lane, blocks: Vec::new(), next_number: first_number, quiet_since: None, pings: 0 }
     }
 
     fn take_numbers(&mut self, count: u8) -> u32 {
@@ -99,7 +99,8 @@ impl Window {
         let previous = self.blocks.iter().rfind(|block| block.get.id == id);
         let offset = previous.map_or(wanted.offset, |block| block.get.offset + block.get.length as u64);
         let remaining = size.unwrap_or(FIRST_BLOCK_BYTES as u64).saturating_sub(offset);
-        if remaining == 0 || self.blocks.len() >= self.max_blocks {
+        let max_blocks = if self.lane == Lane::Preview { MAX_PREVIEW_BLOCKS } else { self.pace.max_blocks() };
+        if remaining == 0 || self.blocks.len() >= max_blocks {
             return None;
         }
         if self.blocks.is_empty() {
@@ -213,7 +214,8 @@ impl Window {
         self.take_numbers(1)
     }
 
-    /// Returns the requests for the pieces that should have arrived before this response to a ping.
+    /// Returns the requests for the pieces that should have arrived before this response to a ping. If those
+    /// pieces were sized for a faster link, it forgets all blocks instead.
     pub fn on_pong(&mut self, number: u32) -> Vec<Get> {
         let mut repairs = Vec::new();
         for block in &mut self.blocks {
@@ -222,6 +224,10 @@ impl Window {
                 block.next_number = self.next_number;
                 block.timing = None;
             }
+        }
+        if !repairs.iter().all(|get| self.pace.admits_piece(get.piece_bytes)) {
+            self.blocks.clear();
+            repairs.clear();
         }
         repairs
     }

@@ -61,12 +61,12 @@ impl<S: Default> Peering<S> {
     pub(super) fn on_interrupted(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
         match self.row.state {
             _ if self.is_receiving_response() => {
-                self.on_lost(Loss::Gap, context, actions);
+                self.on_lost(Loss::Interrupted, context, actions);
                 self.reconnect.reset_backoff();
                 self.retry(context, actions);
             }
             PeeringState::Up if !self.send.unacked.is_empty() || self.awaiting_progress_since().is_some() => {
-                self.on_lost(Loss::Gap, context, actions);
+                self.on_lost(Loss::Interrupted, context, actions);
             }
             PeeringState::Joining | PeeringState::Down => {
                 self.reconnect.reset_backoff();

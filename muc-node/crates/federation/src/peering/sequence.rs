@@ -22,6 +22,8 @@ const ACK_EVERY_STANZAS: u32 = 64;
 /// The longest wait for other traffic that could carry an acknowledgement. It is shorter than the `ackTimeout` of the
 /// `Slow` profile, so that the two sites need not use the same profile for a slow link.
 const MAX_ACK_DELAY: Duration = Duration::from_secs(30);
+/// After this much silence, a compact link requests its own acknowledgement. That of the room then shares its packet.
+const PROMPT_ACK_SILENCE: Duration = Duration::from_secs(20);
 
 /// How a received stanza relates to the last one accepted from the same peer. `Gap` means that a stanza between them
 /// was lost.
@@ -63,6 +65,7 @@ impl<S: Default> Peering<S> {
     /// Records a sent stanza.
     pub fn record_sent(&mut self, seq: Seq, now: Duration) {
         self.send.unacked.push_back((seq, now));
+        self.receive.last_exchange = now;
         self.confirm_resumption();
         if !self.acks_overtake() {
             self.receive.cancel_ack();
@@ -199,6 +202,8 @@ pub struct ReceiveState {
     pub(super) catch_up_at: Duration,
     /// The number of stanzas accepted from the peer since this room last sent an acknowledgement.
     pub(super) accepted_since_ack: u32,
+    /// When the last sequenced stanza was sent or accepted.
+    last_exchange: Duration,
     /// When to send a standalone acknowledgement, unless other traffic carries one first.
     pub(super) ack_at: Option<Duration>,
     /// The link is slow, and the peer accepts acknowledgements that have passed other stanzas.
@@ -241,7 +246,9 @@ impl ReceiveState {
     /// Schedules the acknowledgement of an accepted stanza.
     pub fn schedule_ack(&mut self, timers: PeerTimers, now: Duration) {
         self.accepted_since_ack += 1;
-        self.ack_at.get_or_insert(now + MAX_ACK_DELAY.min(timers.ack_timeout / 4));
+        let was_silent = now >= std::mem::replace(&mut self.last_exchange, now) + PROMPT_ACK_SILENCE;
+        let delay = if was_silent && self.has_priority_acks { Duration::ZERO } else { timers.ack_timeout / 4 };
+        self.ack_at.get_or_insert(now + delay.min(MAX_ACK_DELAY));
     }
 
     /// Whether so many stanzas await an acknowledgement that it must be sent immediately.

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::files::{Demand, Lane, Signal as FileSignal, Window};
+use warren_federation::files::{Demand, Lane, Pace, Signal as FileSignal, Window};
 use warren_federation::{ReadId, Record, Site, wire};
 use warren_model::files::{FileId, FileQuery};
 use warren_model::{PeerConfig, Query, QueryResult, RecordRow};
@@ -188,7 +188,14 @@ impl PeerFeature<'_, Transfers> {
             transfers.pending.retry_over_quota();
         }
         let profile = |site: &Site, peer: &BareJid| site.peers.get(peer.domain().as_str()).map(PeerConfig::profile);
-        transfers.windows.retain(|(peer, _), _| profile(old, peer) == profile(site, peer));
+        transfers.windows.retain(|(peer, _), window| {
+            let Some(config) = site.peers.get(peer.domain().as_str()) else { return false };
+            // The outstanding blocks stay, because the peer sends them in any case.
+            if profile(old, peer) != Some(config.profile()) {
+                window.pace = Pace::new(config);
+            }
+            true
+        });
         transfers.invalidate();
         self.rescan_after_rise(old);
     }

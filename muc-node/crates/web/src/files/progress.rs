@@ -56,7 +56,14 @@ fn describe(file: &FileRow) -> (State, &'static str) {
     }
 }
 
-pub(super) fn json(file: &FileRow) -> Response {
+/// The explanation for a transfer that waits for the next day.
+fn pause(site: &Website, file: &FileRow) -> Option<&'static str> {
+    let source = file.source.as_ref().filter(|_| describe(file).0 == State::Transferring)?;
+    let text = "The link to the other site has used its daily budget. The transfer continues after midnight UTC.";
+    site.services().host.is_budget_spent(source.domain().as_str()).then_some(text)
+}
+
+pub(super) fn json(site: &Website, file: &FileRow) -> Response {
     let (state, explanation) = describe(file);
     let manifest = file.manifest.as_ref();
     let dimensions = manifest.and_then(|manifest| manifest.dimensions);
@@ -74,7 +81,7 @@ pub(super) fn json(file: &FileRow) -> Response {
         "height": dimensions.map(|(_, height)| height),
         "image": manifest.is_some_and(picture::is_inline),
         "state": state,
-        "reason": (state == State::Unavailable).then_some(explanation),
+        "reason": if state == State::Unavailable { Some(explanation) } else { pause(site, file) },
         "variants": variants.collect::<Map<_, _>>(),
     });
     Json(status).into_response()
@@ -86,6 +93,7 @@ struct FilePage<'a> {
     frame: Frame<'a>,
     state: State,
     explanation: &'static str,
+    is_paused: bool,
     encoded_name: String,
     /// The best variant that can stand in for an image.
     substitute: Option<Variant>,
@@ -97,10 +105,12 @@ struct FilePage<'a> {
 pub(super) fn page(site: &Website, file: &FileRow) -> Response {
     let (state, explanation) = describe(file);
     let name = safe_file_name(file.manifest.as_ref().map_or("File", |manifest| &manifest.name));
+    let pause = pause(site, file);
     render(&FilePage {
         frame: Frame::new(&name, site),
         state,
-        explanation,
+        explanation: pause.unwrap_or(explanation),
+        is_paused: pause.is_some(),
         encoded_name: encode_file_name(&name),
         substitute: [Variant::Reduced, Variant::Preview].into_iter().find(|variant| file.is_complete(*variant)),
         received: ByteSize(file.received(Variant::Original)),
@@ -136,11 +146,22 @@ pub(super) async fn keep_fetching(site: &Website, id: FileId) -> Result<(), Refu
     if describe(&file).0 == State::OnRequest { fetch(site, id).await.map(drop) } else { ensure_coming(&file) }
 }
 
-/// Has the file's room fetch it, unless it is complete or on its way.
+/// Has the file's room fetch it, unless it is complete or already requested.
 pub(super) async fn fetch(site: &Website, id: FileId) -> Result<FileRow, Refusal> {
     let file = load(site, id).await?;
-    let (state, _) = describe(&file);
-    let (State::OnRequest | State::Unavailable, Some(room)) = (state, &file.room_jid) else { return Ok(file) };
+    match describe(&file).0 {
+        State::OnRequest | State::Unavailable => request(site, file).await,
+        // Without the request, the transfer would stop when the link slows down. It is running, so a refusal is no error.
+        State::Transferring if file.state == FileState::Waiting => {
+            Ok(request(site, file.clone()).await.unwrap_or(file))
+        }
+        State::Transferring | State::Complete => Ok(file),
+    }
+}
+
+async fn request(site: &Website, file: FileRow) -> Result<FileRow, Refusal> {
+    let FileRow { id, state, .. } = file;
+    let Some(room) = &file.room_jid else { return Ok(file) };
     let unavailable = || Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "the file cannot be requested now: try again");
     let permit = site.services().files.fetches.try_acquire().map_err(|_| unavailable())?;
     charge_fetch(site, id)?;
@@ -150,7 +171,7 @@ pub(super) async fn fetch(site: &Website, id: FileId) -> Result<FileRow, Refusal
         return Err(unavailable());
     }
     drop(permit);
-    poll_while(site, file, |file| describe(file).0 == state, FETCH_TIMEOUT).await
+    poll_while(site, file, |file| file.state == state, FETCH_TIMEOUT).await
 }
 
 fn charge_fetch(site: &Website, id: FileId) -> Result<(), Refusal> {

@@ -27,6 +27,10 @@ pub(super) async fn check(
     loop {
         let current = peerings_with(context, peer).await;
         let after = total(&current);
+        if after.running > 0 && context.health().observations().is_budget_spent(&peer.domain) {
+            let message = "the link has used its daily budget, so the comparison waits until midnight UTC";
+            return Ok(((Untested, message.to_owned()), None));
+        }
         if after.running == 0 || start.elapsed() >= response_timeout(peer) {
             let verdict = verdict(peer, after, after.repaired.saturating_sub(total(peerings).repaired));
             return Ok((verdict, (after.audited > 0).then(|| scope(after, current.len()))));

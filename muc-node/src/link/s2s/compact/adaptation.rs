@@ -101,6 +101,22 @@ impl Adaptation {
         self.budgets.set_peer(state.budget);
     }
 
+    /// Keeps what the loss of the connection reveals, for the next one and for the status.
+    pub fn on_lost(&mut self, domain: &str, was_receiving_bulk: bool, now: Instant) {
+        if let Some(interval) = self.flow.on_lost(self.time(now)) {
+            let seconds = interval.as_secs();
+            tracing::warn!(
+                domain,
+                seconds,
+                "a NAT or a firewall seems to end idle connections; sending keepalives sooner"
+            );
+        }
+        self.traffic.set_history(&self.flow.history(), self.origin);
+        if was_receiving_bulk || self.flow.has_much_in_transit() {
+            self.traffic.record_interrupted_transfer();
+        }
+    }
+
     /// Returns this site's view of the link, if the peer lacks it.
     pub fn take_announcement(&mut self) -> Option<LinkState> {
         let measurement = self.flow.measurement();
@@ -122,7 +138,7 @@ impl Adaptation {
             round_trip: window.base_round_trip(),
             bytes_per_second: window.bytes_per_second(),
         });
-        self.traffic.set_history(self.flow.history(), self.origin);
+        self.traffic.set_history(&self.flow.history(), self.origin);
         self.traffic.record_compact(CompactProgress { usage, pauses_files, ..progress });
         let state = (self.flow.history().bearer(), pauses_files);
         self.published.replace(state) != Some(state)

@@ -1,6 +1,7 @@
 //! Reads and writes an established compact link.
 
 use std::io;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use warren_node::relay::{Buffer, Priority};
 use warren_tls::BoxedIo;
 use warren_xmpp::elements;
 
+use super::acks::{Acks, LINGER};
 use super::adaptation::Adaptation;
 use super::chunk::{self, Flags};
 use super::handshake::{Channel, Established};
@@ -36,11 +38,6 @@ const MAX_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(15);
 const MAX_PROBE_DATA_BYTES: usize = 32;
 /// The acknowledgement timeout grows by this many round trips.
 const ACK_TIMEOUT_ROUND_TRIPS: u32 = 4;
-/// How long an acknowledgement or a partly filled chunk waits for more data to share its record. It is below the
-/// kernel's minimum delay for its own acknowledgement, so that one can share the packet too.
-const LINGER: Duration = Duration::from_millis(20);
-/// This much data is acknowledged at once. The sender would answer a batch of acknowledgements with a burst.
-const PROMPT_ACK_BYTES: usize = 3 << 10;
 /// The further wait of a partly filled chunk behind a slow segment. It gives a busy event loop time to fill the chunk.
 const SLOW_LINGER: Duration = Duration::from_secs(1);
 /// The same for file data behind any other data on a slow link.
@@ -88,9 +85,7 @@ pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Es
         reading_since: now,
         blocked_since: now,
         blocked_for: Duration::ZERO,
-        owed_acks: 0,
-        unacknowledged_bytes: 0,
-        ack_at: now,
+        acks: Acks::new(now),
         frames: BytesMut::new(),
         frames_at: now,
         overtaking_bytes: 0,
@@ -100,7 +95,10 @@ pub(in crate::link::s2s) async fn serve(shared: Arc<Shared>, established: Box<Es
         has_moved: false,
         closing: None,
     };
-    let end = connection.run(io, output).await;
+    let end = connection.run(io, socket.as_ref(), output).await;
+    if matches!(end, End::Lost(_)) && connection.closing.is_none() {
+        connection.link.on_lost(&connection.domain, connection.acks.is_receiving_bulk(), Instant::now());
+    }
     // After an ordinary close, the kernel would keep sending old data, ahead of the next connection's.
     if let Some(socket) = socket
         && (matches!(end, End::Lost(_)) && connection.closing.is_none() || connection.link.flow.has_much_in_transit())
@@ -136,11 +134,7 @@ struct Connection {
     /// When the current batch began to wait, and how long earlier ones have waited since the last heartbeat.
     blocked_since: Instant,
     blocked_for: Duration,
-    owed_acks: usize,
-    /// The data that has arrived since the last request.
-    unacknowledged_bytes: usize,
-    /// When the owed acknowledgements are due.
-    ack_at: Instant,
+    acks: Acks,
     /// Encoded frames that wait for the window.
     frames: BytesMut,
     /// When those frames are due, although they do not fill a chunk.
@@ -160,7 +154,7 @@ struct Connection {
 
 impl Connection {
     /// Returns why the connection has ended. The value is meaningless if this side had started to close.
-    async fn run(&mut self, io: BoxedIo, mut output: mpsc::UnboundedReceiver<Buffer>) -> End {
+    async fn run(&mut self, io: BoxedIo, socket: Option<&OwnedFd>, mut output: mpsc::UnboundedReceiver<Buffer>) -> End {
         let (mut reader, mut writer) = tokio::io::split(io);
         let (mut input, mut unwritten, mut is_writing) = (vec![0; 16 << 10], BytesMut::new(), false);
         let stanzas = self.shared.stanzas.clone();
@@ -172,14 +166,17 @@ impl Connection {
                 break end;
             }
             self.adapt(now);
+            self.acks.delay_kernel_ack(socket, now);
             if !is_writing && let Some(chunk) = self.next_chunk(now) {
                 (unwritten, is_writing) = (chunk.as_slice().into(), true);
             }
             self.publish();
             self.request_output();
             let write_at = self.next_write_at().filter(|_| !is_writing);
-            let wake =
-                [self.timeout_at(), self.stuck_at(), write_at, self.link.deadline(now)].into_iter().flatten().min();
+            let wake = [self.timeout_at(), self.stuck_at(), write_at, self.link.deadline(now), self.acks.rearm_at()]
+                .into_iter()
+                .flatten()
+                .min();
             let has_room = self.frames.len() < chunk::MAX_DATA_BYTES;
             tokio::select! {
                 biased;
@@ -205,9 +202,9 @@ impl Connection {
                     self.blocked_for += self.reading_since - self.blocked_since;
                 }
                 read = reader.read(&mut input), if self.batch.is_empty() && !self.is_overdue(now) => match read {
-                    Ok(0) => break End::Lost("the peer closed the connection".to_owned()),
-                    Ok(read) => self.feed(&input[..read]),
-                    Err(error) => break End::Lost(error.to_string()),
+                    Ok(read @ 1..) => self.feed(&input[..read]),
+                    Err(error) if error.kind() != io::ErrorKind::UnexpectedEof => break End::Lost(error.to_string()),
+                    _ => break End::Lost("the peer closed the connection".to_owned()),
                 },
                 () = sleep_until(wake.unwrap_or(now + MAX_HEARTBEAT_INTERVAL)) => {
                     // Bytes of an incomplete TLS record postpone the timeout without waking this task.
@@ -255,13 +252,16 @@ impl Connection {
         if self.has_failed() {
             return;
         }
-        let now = self.link.time(Instant::now());
+        let now = Instant::now();
+        let time = self.link.time(now);
+        let mut data_bytes = 0;
         let fed = self.chunks.feed(input, |data| {
-            self.has_moved = true;
-            self.unacknowledged_bytes += data.len();
-            self.link.flow.on_data(data.len(), now);
+            data_bytes += data.len();
+            self.link.flow.on_data(data.len(), time);
             self.codec.feed(data);
         });
+        self.has_moved |= data_bytes > 0;
+        self.acks.on_input(data_bytes, now);
         if let Err(error) = fed {
             self.reject("policy-violation", &error.to_string());
         }
@@ -270,13 +270,7 @@ impl Connection {
     /// Handles the input so far, until the batch is full. Returns the reason if the peer has closed the link.
     fn decode(&mut self, now: Instant) -> Option<End> {
         let signals = self.chunks.take_signals();
-        if self.owed_acks == 0 {
-            self.ack_at = now + LINGER;
-        }
-        if signals.requests > 0 && std::mem::take(&mut self.unacknowledged_bytes) >= PROMPT_ACK_BYTES {
-            self.ack_at = now;
-        }
-        self.owed_acks += signals.requests;
+        self.acks.on_requests(signals.requests, !self.link.is_fast(), now);
         // The rest of a stanza must not travel alone, if the window reopens and more output is waiting in egress.
         if !self.window().is_open() {
             self.frames_at = now + LINGER;
@@ -401,13 +395,17 @@ impl Connection {
         (!self.frames.is_empty() && (is_forced || self.window().is_open())).then_some(due)
     }
 
-    fn keepalive_at(&self) -> Option<Instant> {
-        let interval = match self.link.failover() {
+    fn keepalive_interval(&self) -> Duration {
+        let default = match self.link.failover() {
             Some(failover) => failover.keepalive_interval,
             None if self.dialled => self.link.timers().liveness.keepalive_interval,
             None => self.link.timers().liveness.keepalive_interval * ACCEPTOR_KEEPALIVE_PERCENT / 100,
         };
-        self.window().waiting_since().is_none().then(|| self.meter.last_arrival() + interval)
+        self.link.flow.keepalive_interval(default, self.link.time(self.last_write))
+    }
+
+    fn keepalive_at(&self) -> Option<Instant> {
+        self.window().waiting_since().is_none().then(|| self.meter.last_arrival() + self.keepalive_interval())
     }
 
     fn heartbeat_at(&self) -> Option<Instant> {
@@ -422,7 +420,7 @@ impl Connection {
     }
 
     fn next_write_at(&self) -> Option<Instant> {
-        let ack = (self.owed_acks > 0).then_some(self.ack_at);
+        let ack = self.acks.due_at();
         [self.data_at(), ack, self.keepalive_at(), self.heartbeat_at(), self.probe_at()].into_iter().flatten().min()
     }
 
@@ -433,10 +431,14 @@ impl Connection {
         let time = self.link.time(now);
         let bytes = if self.data_at().is_some() { self.frames.len().min(self.chunk_bytes()) } else { 0 };
         self.overtaking_bytes = self.overtaking_bytes.saturating_sub(bytes);
+        // Only the dialler can be behind a NAT.
+        if self.dialled && is_due(self.keepalive_at()) {
+            self.link.flow.on_idle_request(self.keepalive_interval());
+        }
         let mut heartbeats = 0;
         let mut request = true;
         // An acknowledgement must not wait for the padding, because the peer may be measuring too.
-        let delays_ack = self.owed_acks > 0 && self.link.flow.is_probe_padded();
+        let delays_ack = self.acks.due_at().is_some() && self.link.flow.is_probe_padded();
         if is_due(self.probe_at()) && !delays_ack {
             heartbeats = self.link.flow.send_probe(time);
         } else if bytes == 0 || !self.link.flow.send(bytes, time) {
@@ -458,12 +460,11 @@ impl Connection {
             chunk::encode(Flags::default(), &[], &mut out);
         }
         // Further acknowledgements travel in empty chunks of the same record.
-        let extra_acks = self.owed_acks.saturating_sub(1).min(chunk::MAX_DATA_BYTES);
-        for _ in 0..extra_acks {
+        let acks = self.acks.take(chunk::MAX_DATA_BYTES);
+        for _ in 1..acks {
             chunk::encode(Flags { request: false, ack: true }, &[], &mut out);
         }
-        chunk::encode(Flags { request, ack: self.owed_acks > 0 }, &self.frames.split_to(bytes), &mut out);
-        self.owed_acks = self.owed_acks.saturating_sub(extra_acks + 1);
+        chunk::encode(Flags { request, ack: acks > 0 }, &self.frames.split_to(bytes), &mut out);
         (self.last_write, self.frames_at) = (now, now + LINGER);
         Some(out)
     }

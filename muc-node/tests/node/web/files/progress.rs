@@ -83,6 +83,40 @@ async fn small_file_opens_at_once_and_a_large_one_on_request() -> Result<()> {
 }
 
 #[tokio::test]
+async fn request_during_an_automatic_transfer_outlasts_a_lower_limit() -> Result<()> {
+    let mut pair = Pair::start().await?;
+    let ship = &pair.fleet.sites[1];
+    ship.edit("peer-hub.lit.yaml", "10Ki", "1Mi");
+    ship.ok("reload").await;
+    pair.throttle(150_000);
+    let content = noise(900_000, 1);
+    let (url, _) = pair.share(&content).await?;
+    let status = files::request("POST", &format!("{url}?status"), &[], &[]).await?.json()?;
+    assert_eq!(status["state"], "transferring");
+    let ship = &pair.fleet.sites[1];
+    ship.edit("peer-hub.lit.yaml", "1Mi", "10Ki");
+    ship.ok("reload").await;
+    await_state(&url, "complete").await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn spent_budget_is_named_on_the_page_of_a_file_and_in_the_check() -> Result<()> {
+    let fleet = Fleet::paired(DOMAINS).await;
+    let [hub, ship] = &fleet.sites;
+    ship.edit("peer-hub.yaml", "profile: Auto", "profile: Auto\n  dailyBudgetBytes: 1M");
+    ship.ok("reload").await;
+    hub.wait_for("status", " MB today").await;
+    let users = vec![hub.enter(&hub.room("ops")).await?, ship.enter(&ship.room("ops")).await?];
+    let mut pair = Pair { users, fleet };
+    let (url, _) = pair.share(&noise(8_000_000, 1)).await?;
+    let page = async || files::get(&format!("{url}?progress")).await.unwrap().text();
+    eventually("the explanation", async || page().await.contains("has used its daily budget")).await;
+    assert_contains(&pair.fleet.sites[1].run("peer check hub").await.out, &["the comparison waits until midnight"]);
+    Ok(())
+}
+
+#[tokio::test]
 async fn desktop_client_gets_the_size_and_then_the_whole_of_a_large_file() -> Result<()> {
     let mut pair = Pair::start().await?;
     pair.throttle(200_000);

@@ -65,7 +65,7 @@ fn messages_carry_their_chat_state_and_share_acknowledgements() {
     }
     sites.run(MINUTE);
     assert_eq!((sites.sent[UPSTREAM].len(), sites.count_sent(UPSTREAM, "<active")), (60, 60));
-    assert_eq!(sites.sent[DOWNSTREAM].len(), 4, "one acknowledgement every 15 s");
+    assert_eq!(sites.sent[DOWNSTREAM].len(), 5, "one acknowledgement after the silence, and then one every 15 s");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Two flows on a link with one queue in each direction, in virtual time.
 //!
-//! As with TCP, a connection loses nothing: what a change of the bearer interrupts crosses the new bearer first.
+//! As with TCP, a connection loses nothing: what a change of the bearer interrupts crosses the new bearer first, and a
+//! burst of loss delays everything until the retransmission.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -17,11 +18,24 @@ const HANDSHAKE_BYTES: usize = 1200;
 const HANDSHAKE_ROUND_TRIPS: u32 = 4;
 /// The retransmissions that are in the queue when a connection is reset.
 const DUPLICATE_BYTES: usize = 3000;
+const BURST_INTERVAL_SECONDS: u64 = 15;
+/// When TCP has recovered from the bursts, which last up to 2 s. They occur in turn.
+const BURST_RECOVERY_MILLIS: [u64; 5] = [750, 3750, 250, 1750, 3750];
+/// A download fills the queue in this time, and then halves it.
+const SAWTOOTH_MILLIS: u64 = 20_000;
+const FULL_QUEUE_MILLIS: u64 = 1000;
+/// As in the rooms: a file that nobody has requested stops if the rest is this many times too large.
+const STOP_FACTOR: u64 = 4;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Shape {
     pub bytes_per_second: u32,
+    /// The rate from site 1 to site 0.
+    pub return_bytes_per_second: u32,
     pub round_trip: Duration,
+    pub has_bursts: bool,
+    /// A download from site 0 keeps the queue half full to full.
+    pub is_shared: bool,
 }
 
 impl Shape {
@@ -30,9 +44,40 @@ impl Shape {
     pub const SATELLITE: Self = Self::new(9600, 600);
     pub const RADIO: Self = Self::new(2400, 2000);
     pub const HF: Self = Self::new(300, 4000);
+    pub const GEOSTATIONARY: Self = Self::new(50_000_000, 600);
+    pub const LOW_ORBIT: Self = Self { has_bursts: true, ..Self::FAST };
+    pub const SHARED_VSAT: Self = Self { is_shared: true, ..Self::new(512_000, 700) };
+    pub const ASYMMETRIC: Self = Self { return_bytes_per_second: 22_000 / 8, ..Self::new(88_000, 700) };
 
     pub const fn new(bits_per_second: u32, round_trip_millis: u64) -> Self {
-        Self { bytes_per_second: bits_per_second / 8, round_trip: Duration::from_millis(round_trip_millis) }
+        Self {
+            bytes_per_second: bits_per_second / 8,
+            return_bytes_per_second: bits_per_second / 8,
+            round_trip: Duration::from_millis(round_trip_millis),
+            has_bursts: false,
+            is_shared: false,
+        }
+    }
+
+    /// The direction from this site.
+    fn seen_from(self, index: usize) -> Self {
+        if index == 0 {
+            self
+        } else {
+            Self { bytes_per_second: self.return_bytes_per_second, is_shared: false, ..self }
+        }
+    }
+
+    /// When a chunk that is ready at `time` gets its turn.
+    fn turn(self, time: Duration) -> Duration {
+        if self.is_shared {
+            let phase = u64::try_from(time.as_millis()).unwrap() % SAWTOOTH_MILLIS;
+            return time + Duration::from_millis(FULL_QUEUE_MILLIS * (SAWTOOTH_MILLIS + phase) / SAWTOOTH_MILLIS / 2);
+        }
+        let burst = time.as_secs() / BURST_INTERVAL_SECONDS;
+        let recovery = BURST_RECOVERY_MILLIS[usize::try_from(burst).unwrap() % BURST_RECOVERY_MILLIS.len()];
+        let recovered_at = Duration::from_secs(burst * BURST_INTERVAL_SECONDS) + Duration::from_millis(recovery);
+        if self.has_bursts { time.max(recovered_at) } else { time }
     }
 
     pub fn time_for(self, bytes: usize) -> Duration {
@@ -59,6 +104,7 @@ impl Chunk {
 }
 
 pub struct Site {
+    index: usize,
     flow: Flow,
     announced: Option<Measurement>,
     last_arrival: Duration,
@@ -71,13 +117,18 @@ pub struct Site {
     /// The delay of each message that has reached the other site.
     pub delays: Vec<Duration>,
     pub file_bytes: usize,
+    /// Whether a user has requested the file. Otherwise it moves only while the other site admits its size.
+    pub is_requested: bool,
+    is_stopped: bool,
+    pub stops: usize,
     /// Whether the bearer counted as slow, with one entry for each change.
     pub classes: Vec<bool>,
 }
 
 impl Site {
-    fn new() -> Self {
+    fn new(index: usize) -> Self {
         Self {
+            index,
             flow: Flow::new(SEGMENT_BYTES, true, History::default(), Duration::ZERO),
             announced: None,
             last_arrival: Duration::ZERO,
@@ -87,6 +138,9 @@ impl Site {
             sent_messages: 0,
             delays: Vec::new(),
             file_bytes: 0,
+            is_requested: true,
+            is_stopped: false,
+            stops: 0,
             classes: Vec::new(),
         }
     }
@@ -99,12 +153,20 @@ impl Site {
         self.written.len() - self.delays.len()
     }
 
-    fn keepalive_at(&self, index: usize) -> Option<Duration> {
+    fn keepalive_at(&self) -> Option<Duration> {
         let seconds = if self.bearer().is_some_and(|bearer| !bearer.is_slow) { [30, 51] } else { [100, 170] };
-        self.flow.window().waiting_since().is_none().then(|| self.last_arrival + Duration::from_secs(seconds[index]))
+        let interval = Duration::from_secs(seconds[self.index]);
+        self.flow.window().waiting_since().is_none().then(|| self.last_arrival + interval)
     }
 
-    fn next_chunk(&mut self, index: usize, now: Duration) -> Option<Chunk> {
+    fn apply_size_limit(&mut self, quick_file_bytes: u64) {
+        let limit = if self.is_stopped { quick_file_bytes } else { quick_file_bytes.saturating_mul(STOP_FACTOR) };
+        let is_stopped = !self.is_requested && self.file_bytes as u64 > limit;
+        self.stops += usize::from(is_stopped && !self.is_stopped);
+        self.is_stopped = is_stopped;
+    }
+
+    fn next_chunk(&mut self, now: Duration) -> Option<Chunk> {
         let window = self.flow.window();
         let measurement = self.flow.measurement();
         let state = measurement.filter(|new| self.announced.is_none_or(|known| new.differs_from(known)));
@@ -117,11 +179,11 @@ impl Site {
             Chunk { data_bytes: MESSAGE_BYTES, message: Some(self.sent_messages - 1), ..Chunk::default() }
         } else if self.flow.probe_at().is_some_and(|at| at <= now) {
             return Some(Chunk { padding: self.flow.send_probe(now), is_request: true, ..Chunk::default() });
-        } else if self.file_bytes > 0 && window.is_open() && !self.flow.is_measuring() {
+        } else if self.file_bytes > 0 && !self.is_stopped && window.is_open() && !self.flow.is_measuring() {
             let data_bytes = window.file_chunk_bytes().min(self.file_bytes);
             self.file_bytes -= data_bytes;
             Chunk { data_bytes, ..Chunk::default() }
-        } else if self.keepalive_at(index).is_some_and(|at| at <= now) {
+        } else if self.keepalive_at().is_some_and(|at| at <= now) {
             self.flow.send_keepalive(now);
             return Some(Chunk { is_request: true, ..Chunk::default() });
         } else {
@@ -133,7 +195,8 @@ impl Site {
 
     fn transmit(&mut self, chunk: Chunk, shape: Option<Shape>, now: Duration) {
         let Some(shape) = shape else { return self.in_transit.push_back((Duration::MAX, chunk)) };
-        self.busy_until = self.busy_until.max(now) + shape.time_for(chunk.ip_bytes());
+        let shape = shape.seen_from(self.index);
+        self.busy_until = self.busy_until.max(shape.turn(now)) + shape.time_for(chunk.ip_bytes());
         self.in_transit.push_back((self.busy_until + shape.round_trip / 2, chunk));
     }
 }
@@ -154,7 +217,7 @@ pub struct Model {
 impl Model {
     pub fn new(shape: Shape) -> Self {
         Self {
-            sites: [Site::new(), Site::new()],
+            sites: [0, 1].map(Site::new),
             shape: Some(shape),
             now: Duration::ZERO,
             connects_at: Some(Duration::ZERO),
@@ -182,6 +245,17 @@ impl Model {
         self.shape.map_or(Duration::MAX, end)
     }
 
+    /// Runs until both files are sent, and returns the time. Panics after `limit`.
+    pub fn finish_files(&mut self, limit: Duration) -> Duration {
+        let start = self.now;
+        while self.sites.iter().any(|site| site.file_bytes > 0) {
+            let rest = self.sites.each_ref().map(|site| (site.file_bytes, site.bearer()));
+            assert!(self.now < start + limit, "{:?}: {rest:?}", self.shape);
+            self.run(Duration::from_millis(500));
+        }
+        self.now.saturating_sub(start)
+    }
+
     pub fn run(&mut self, duration: Duration) {
         let end = self.now + duration;
         loop {
@@ -195,11 +269,11 @@ impl Model {
     }
 
     fn next_event(&self) -> Option<Duration> {
-        let of_site = |(index, site): (usize, &Site)| {
+        let of_site = |site: &Site| {
             let arrival = site.in_transit.front().map(|(at, _)| *at);
-            [arrival, site.flow.probe_at(), site.flow.stuck_at(), site.flow.deadline(), site.keepalive_at(index)]
+            [arrival, site.flow.probe_at(), site.flow.stuck_at(), site.flow.deadline(), site.keepalive_at()]
         };
-        let of_link = self.connects_at.or_else(|| self.sites.iter().enumerate().flat_map(of_site).flatten().min());
+        let of_link = self.connects_at.or_else(|| self.sites.iter().flat_map(of_site).flatten().min());
         of_link.into_iter().chain(self.next_message).min()
     }
 
@@ -225,9 +299,11 @@ impl Model {
             self.connects_at = Some(self.handshake_end(DUPLICATE_BYTES));
             return;
         }
-        for (index, site) in self.sites.iter_mut().enumerate() {
+        let bearers = self.sites.each_ref().map(Site::bearer);
+        for site in &mut self.sites {
             site.flow.tick(now);
-            while let Some(chunk) = site.next_chunk(index, now) {
+            site.apply_size_limit(bearers[1 - site.index].map_or(u64::MAX, |bearer| bearer.quick_file_bytes));
+            while let Some(chunk) = site.next_chunk(now) {
                 self.ip_bytes += chunk.ip_bytes();
                 site.transmit(chunk, self.shape, now);
             }
@@ -263,6 +339,9 @@ impl Model {
         site.last_arrival = now;
         if chunk.data_bytes > 0 {
             site.flow.on_data(chunk.data_bytes, now);
+        }
+        if chunk.padding > 0 {
+            site.flow.on_heartbeat(now);
         }
         if chunk.state.is_some() {
             site.flow.on_peer_state(chunk.state, now);

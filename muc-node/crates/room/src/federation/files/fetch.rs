@@ -9,7 +9,7 @@ use warren_federation::files::{
     Window,
 };
 use warren_model::fault::injected;
-use warren_model::files::{FileId, Manifest, Variant};
+use warren_model::files::{FileId, FileState, Manifest, Variant};
 
 use super::Transfers;
 use crate::federation::{PeerFeature, Peering};
@@ -51,6 +51,10 @@ impl PeerFeature<'_, Transfers> {
         match download
             .next_step(Limits::for_peer(self.room.info.site(), supplier.as_ref().unwrap_or(&download.source))?)
         {
+            // The peer sends the requested blocks in any case, and the link may recover meanwhile.
+            Step::End(FileState::OnRequest)
+                if supplier.as_ref() == Some(&download.supplier)
+                    && self.state.windows.values().any(|window| window.contains(id)) => {}
             Step::End(state) => self.end_download(id, state),
             Step::Fail(failure) => self.fail_download(id, failure),
             _ if supplier.is_none() => self.end_round(id),
@@ -119,6 +123,7 @@ impl PeerFeature<'_, Transfers> {
                 for get in self.window_mut(peer, lane).map(|window| window.on_pong(number)).unwrap_or_default() {
                     self.send_file_request(peer, Request::Get(get));
                 }
+                self.state.invalidate();
             }
             (Response::Manifest(manifest), Some(get)) if get.with_manifest => {
                 self.store_manifest(peer, get.id, manifest);

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use warren_model::{FilesConfig, ServiceConfig};
+use warren_model::{Bearer, FastSettings, FilesConfig, PeerConfig, PeerTimers, ServiceConfig};
+use warren_node::{Input, LinkReport};
 use warren_testkit::memory::Links;
 
 use super::fleet::{BASE_URL, File, MINUTE, piece};
@@ -12,8 +13,12 @@ const FILE_BYTES: usize = 200_000;
 
 /// Two sites in the middle of a transfer from the downstream one.
 fn transferring() -> (Sites, File) {
+    transferring_with(&slow_peer())
+}
+
+fn transferring_with(peer: &PeerConfig) -> (Sites, File) {
     let links = Links::Compact { bits_per_second: 1200, round_trip: Duration::from_secs(1) };
-    let mut sites = Sites::new(&slow_peer(), links, &["tea".to_owned()]);
+    let mut sites = Sites::new(peer, links, &["tea".to_owned()]);
     for site in [UPSTREAM, DOWNSTREAM] {
         let service = ServiceConfig { files: Some(FilesConfig::new(BASE_URL)), ..sites.service(site) };
         sites.apply(site, service, Vec::new(), Vec::new());
@@ -56,6 +61,45 @@ fn closed_connection_costs_only_the_data_in_transit() {
     sites.run(3 * MINUTE);
     file.assert_stored(&mut sites.sites[UPSTREAM]);
     assert!(data_bytes(&sites) < FILE_BYTES + 10 * 1500, "{}", data_bytes(&sites));
+}
+
+/// Two sites with the profile `Auto`, in the middle of a transfer that no user has requested.
+fn transferring_automatically() -> (Sites, File) {
+    let auto = FastSettings { timers: PeerTimers::default(), ..FastSettings::default() };
+    transferring_with(&PeerConfig { auto: Some(auto), ..slow_peer() })
+}
+
+fn measure(sites: &mut Sites, is_slow: bool, quick_file_bytes: usize) {
+    let bearer =
+        Bearer { is_slow, bits_per_second: 1200, is_lower_bound: false, quick_file_bytes: quick_file_bytes as u64 };
+    let report = LinkReport { compact: true, bearer: Some(bearer), ..LinkReport::default() };
+    let domain = sites.sites[DOWNSTREAM].domain().to_owned();
+    sites.report(UPSTREAM, || Input::LinkReport(domain.as_str().into(), report));
+}
+
+#[test]
+fn changing_measurements_stop_and_resume_a_file_without_repeating_data() {
+    let (mut sites, file) = transferring_automatically();
+    measure(&mut sites, true, 100);
+    sites.run(2 * MINUTE);
+    let stopped_at = data_bytes(&sites);
+    sites.run(MINUTE);
+    assert!(data_bytes(&sites) == stopped_at && stopped_at < FILE_BYTES);
+    for (is_slow, quick_file_bytes) in [(true, FILE_BYTES), (true, 100), (false, FILE_BYTES), (true, FILE_BYTES)] {
+        measure(&mut sites, is_slow, quick_file_bytes);
+        sites.run(Duration::from_secs(5));
+    }
+    sites.run(5 * MINUTE);
+    file.assert_stored(&mut sites.sites[UPSTREAM]);
+    assert_eq!(data_bytes(&sites), FILE_BYTES);
+}
+
+#[test]
+fn transfer_that_has_begun_outlasts_a_moderate_fall() {
+    let (mut sites, file) = transferring_automatically();
+    measure(&mut sites, true, FILE_BYTES / 4);
+    sites.run(5 * MINUTE);
+    file.assert_stored(&mut sites.sites[UPSTREAM]);
 }
 
 #[test]
