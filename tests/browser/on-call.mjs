@@ -57,7 +57,9 @@ function trustSites() {
   for (const site of sites) {
     const file = path.join(home, site.domain);
     curl(site, `${site.url}/setup/ca.crt`, "-o", file);
-    assert.ok(site.instructions.includes(new X509Certificate(fs.readFileSync(file)).fingerprint256));
+    const ca = new X509Certificate(fs.readFileSync(file, "utf8"));
+    assert.ok(site.instructions.includes(ca.fingerprint256));
+    assert.ok(site.instructions.includes(ca.fingerprint.replaceAll(":", "").toLowerCase()));
     execute("certutil", "-d", `sql:${store}`, "-A", "-t", "C,,", "-n", site.domain, "-i", file);
   }
   return home;

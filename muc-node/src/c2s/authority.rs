@@ -8,7 +8,8 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use anyhow::{Context, ensure};
-use data_encoding::{HEXLOWER, HEXUPPER};
+use aws_lc_rs::digest;
+use data_encoding::{BASE64, HEXLOWER, HEXUPPER};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use rcgen::{
@@ -33,7 +34,9 @@ const CA_DAYS: i64 = 20 * 365;
 const PERIOD_DAYS: i64 = 365;
 const DAYS_BEFORE_PERIOD: i64 = 300;
 const DAYS_AFTER_PERIOD: i64 = 120;
+const PEM_LINE_BYTES: usize = 48;
 const SECONDS_PER_DAY: i64 = 86_400;
+const CA_NAME_PREFIX: &str = "Warren CA ";
 /// The common name may have 64 characters.
 const MAX_DOMAIN_CHARS_IN_NAME: usize = 40;
 
@@ -46,6 +49,7 @@ pub(crate) fn today() -> i64 {
 pub(crate) struct Authority {
     certificate: CertificateDer<'static>,
     issuer: Issuer<'static, KeyPair>,
+    first_day: i64,
     last_day: i64,
 }
 
@@ -57,8 +61,11 @@ impl Authority {
         let suffix = HEXLOWER.encode(&Sha256::digest(key.der_bytes())[..2]);
         let domain: String =
             names.iter().take(1).flat_map(|name| name.chars()).take(MAX_DOMAIN_CHARS_IN_NAME).collect();
-        let mut params =
-            with_validity(&format!("Warren CA {suffix} for {domain}"), today - DAYS_BEFORE_PERIOD, today + CA_DAYS)?;
+        let mut params = with_validity(
+            &format!("{CA_NAME_PREFIX}{suffix} for {domain}"),
+            today - DAYS_BEFORE_PERIOD,
+            today + CA_DAYS,
+        )?;
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         params.name_constraints = Some(constraints(names));
@@ -77,7 +84,8 @@ impl Authority {
         let subject: Vec<_> = parsed.subject.0.iter().flat_map(|part| part.0.iter()).collect();
         let [name] = subject[..] else { anyhow::bail!("the CA was not made by muc-node") };
         let params = with_validity(str::from_utf8(name.value.value())?, 0, 0)?;
-        Ok(Self { certificate, issuer: Issuer::new(params, key), last_day: last_day(&parsed) })
+        let first_day = day_of(parsed.validity.not_before);
+        Ok(Self { certificate, issuer: Issuer::new(params, key), first_day, last_day: last_day(&parsed) })
     }
 
     /// Reads the CA of a chain, if its key lies beside that of the chain. A site with another certificate has none.
@@ -97,6 +105,21 @@ impl Authority {
 
     pub fn key_pem(&self) -> String {
         self.issuer.key().serialize_pem()
+    }
+
+    /// # Errors
+    /// If the CA is not valid on this day, or is about to expire.
+    pub fn check_validity(&self, today: i64) -> anyhow::Result<()> {
+        let date =
+            |day: i64| Timestamp::from_second(day * SECONDS_PER_DAY).map(|at| TimeZone::UTC.to_datetime(at).date());
+        ensure!(
+            (self.first_day..self.last_day - DAYS_AFTER_PERIOD).contains(&today),
+            "it is valid from {} to {}, and today is {}",
+            date(self.first_day)?,
+            date(self.last_day)?,
+            date(today)?
+        );
+        Ok(())
     }
 
     /// Whether this CA was created for exactly these names.
@@ -131,6 +154,22 @@ pub(crate) fn fingerprint(certificate: &[u8]) -> String {
     Sha256::digest(certificate).iter().map(|byte| HEXUPPER.encode(&[*byte])).collect::<Vec<_>>().join(":")
 }
 
+/// The SHA-1 hash of a certificate, which is the only one that Windows shows.
+pub(crate) fn thumbprint(certificate: &[u8]) -> String {
+    HEXLOWER.encode(digest::digest(&digest::SHA1_FOR_LEGACY_USE_ONLY, certificate).as_ref())
+}
+
+pub(crate) fn pem(certificate: &[u8]) -> String {
+    let lines: Vec<_> = certificate.chunks(PEM_LINE_BYTES).map(|line| BASE64.encode(line)).collect();
+    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
+}
+
+/// The host names in a site's certificate. Its CA can also vouch for their subdomains.
+pub(crate) fn host_names(certificate: &[u8]) -> Vec<String> {
+    let names = parse(certificate).map(|parsed| names_of(&parsed.tbs_certificate)).unwrap_or_default();
+    names.into_iter().filter(|name| name.parse::<IpAddr>().is_err()).collect()
+}
+
 /// Replaces a certificate of the site's CA whose period has ended. Returns that CA, if the chain is from one.
 pub(crate) fn renew(files: &Files, (chain, key, _): &mut Identity, today: i64) -> io::Result<Option<Authority>> {
     let Some(authority) = Authority::of_chain(chain, &files.key) else { return Ok(None) };
@@ -152,12 +191,22 @@ pub(crate) fn is_self_signed(certificate: &[u8]) -> bool {
     parse(certificate).is_ok_and(|parsed| parsed.tbs_certificate.issuer == parsed.tbs_certificate.subject)
 }
 
+/// Whether a CA from [`Authority::generate`] has issued the certificate.
+pub(crate) fn is_from_site_ca(certificate: &[u8]) -> bool {
+    let prefix = format!("CN={CA_NAME_PREFIX}");
+    parse(certificate).is_ok_and(|parsed| parsed.tbs_certificate.issuer.to_string().starts_with(&prefix))
+}
+
 fn parse(certificate: &[u8]) -> anyhow::Result<x509_cert::Certificate> {
     x509_cert::Certificate::from_der(certificate).map_err(|error| anyhow::anyhow!("invalid certificate: {error}"))
 }
 
 fn last_day(certificate: &x509_cert::TbsCertificate) -> i64 {
-    i64::try_from(certificate.validity.not_after.to_unix_duration().as_secs()).unwrap_or(i64::MAX) / SECONDS_PER_DAY
+    day_of(certificate.validity.not_after)
+}
+
+fn day_of(time: x509_cert::time::Time) -> i64 {
+    i64::try_from(time.to_unix_duration().as_secs()).unwrap_or(i64::MAX) / SECONDS_PER_DAY
 }
 
 fn names_of(certificate: &x509_cert::TbsCertificate) -> Vec<String> {
@@ -248,6 +297,14 @@ mod tests {
                 let wider = names(&["ship.example", other]);
                 assert!(!accepts(&wider) && !authority.is_for(&wider), "{other}");
             }
+        }
+    }
+
+    #[test]
+    fn ca_from_a_wrong_clock_is_recognised() {
+        for (created, is_valid) in [(0, false), (TODAY - 3000, true), (TODAY + 200, true), (TODAY + 400, false)] {
+            let authority = Authority::generate(&names(&["ship.example"]), created).unwrap();
+            assert_eq!(authority.check_validity(TODAY).is_ok(), is_valid, "{created}");
         }
     }
 

@@ -66,8 +66,13 @@ fn load((chain, key, _): Identity, authority: Option<&Authority>) -> io::Result<
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
         .map_err(io::Error::other)?;
     config.alpn_protocols = vec![ALPN.to_vec()];
-    let site_ca = authority
-        .map(Authority::certificate)
-        .map(|der| Arc::new(SiteCa { der: der.to_vec(), fingerprint: authority::fingerprint(der) }));
+    let site_ca = authority.map(Authority::certificate).map(|der| {
+        Arc::new(SiteCa {
+            pem: authority::pem(der),
+            fingerprint: authority::fingerprint(der),
+            thumbprint: authority::thumbprint(der),
+            host_names: leaf.as_deref().map(authority::host_names).unwrap_or_default(),
+        })
+    });
     Ok(Loaded { config: Arc::new(config), leaf, expiry, site_ca })
 }

@@ -2,25 +2,25 @@
 
 use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
 use clap::Args;
-use data_encoding::BASE64;
 use rcgen::KeyPair;
 use tokio_rustls::rustls::pki_types::CertificateDer;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use warren_model::Body;
 
 use super::init::{SYSTEM_DIRECTORY, write_private};
-use crate::c2s::authority::{self, Authority};
+use crate::c2s::authority::{self, Authority, pem};
 use crate::control::apply::InvalidManifests;
 
 pub(super) const CERTIFICATE: &str = "clients.crt";
 pub(super) const KEY: &str = "clients.key";
 const CA_CERTIFICATE: &str = "ca.crt";
-const PEM_LINE_BYTES: usize = 48;
+/// The labels below which registries sell names, as in `example.co.uk`.
+const REGISTRY_LABELS: [&str; 7] = ["ac", "co", "com", "edu", "gov", "net", "org"];
 
 /// The arguments of `certificate`.
 #[derive(Debug, Args)]
@@ -68,20 +68,31 @@ impl Issued {
             let path = directory.join(name);
             write_private(&path, &text, group).with_context(|| format!("cannot write {}", path.display()))?;
         }
-        Ok(())
+        let public = directory.join(CA_CERTIFICATE);
+        fs::set_permissions(&public, fs::Permissions::from_mode(0o644))
+            .with_context(|| format!("cannot make {} readable", public.display()))
     }
 
     pub fn print_next_steps(&self, url: &str, out: &mut impl Write) -> io::Result<()> {
         writeln!(out, "Each device installs the site's CA once, at {url}/setup")?;
         writeln!(out, "Give your users its SHA-256 fingerprint, so that they can compare it:")?;
         writeln!(out, "  {}", authority::fingerprint(self.authority.certificate()))?;
+        writeln!(out, "  On Windows, the thumbprint: {}", authority::thumbprint(self.authority.certificate()))?;
+        for name in authority::host_names(&self.leaf).iter().filter(|name| is_registered_domain(name)) {
+            writeln!(out, "Warning: those devices then trust {} for every name below {name}.", authority::KEY_FILE)?;
+            writeln!(out, "  If other services have such names, give this site a subdomain, such as chat.{name}.")?;
+        }
         writeln!(out, "Keep a secret copy of {} and {CA_CERTIFICATE}, for a rebuilt site.", authority::KEY_FILE)
     }
 }
 
-fn pem(certificate: &[u8]) -> String {
-    let lines: Vec<_> = certificate.chunks(PEM_LINE_BYTES).map(|line| BASE64.encode(line)).collect();
-    format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", lines.join("\n"))
+/// Whether the name looks like the domain of a whole organisation.
+fn is_registered_domain(name: &str) -> bool {
+    match name.split('.').collect::<Vec<_>>()[..] {
+        [_] | [_, _] => true,
+        [_, registry, country] => country.len() == 2 && REGISTRY_LABELS.contains(&registry),
+        _ => false,
+    }
 }
 
 /// The names for XMPP clients, which expect the domain, and for browsers, which expect the host.
@@ -100,6 +111,14 @@ pub fn run(args: &CertificateArgs, out: &mut impl Write) -> anyhow::Result<()> {
         result => result.map(Some).with_context(|| format!("cannot read {shown}/{name}")),
     };
     let previous = read(CERTIFICATE)?;
+    let leaf = previous.as_ref().and_then(|pem| CertificateDer::from_pem_slice(pem.as_bytes()).ok());
+    let leaf = leaf.filter(|leaf| !authority::is_self_signed(leaf));
+    // Browsers that have accepted that certificate refuse an untrusted one without a way around the warning (HSTS).
+    ensure!(
+        args.replace || leaf.as_ref().is_none_or(|leaf| authority::is_from_site_ca(leaf)),
+        "{shown}/{CERTIFICATE} is from another CA, so nothing was changed. Devices that trust that CA need nothing else. \
+         To give the site its own CA, which each device must then install, add --replace"
+    );
     let issued = match read(CA_CERTIFICATE)?.zip(read(authority::KEY_FILE)?) {
         _ if args.replace => Issued::generate(&names)?,
         Some((certificate, key)) => {
@@ -112,13 +131,17 @@ pub fn run(args: &CertificateArgs, out: &mut impl Write) -> anyhow::Result<()> {
                 "the CA in {shown} is not for {}, so nothing was changed: add --replace for a new CA",
                 names.join(" and ")
             );
+            authority.check_validity(authority::today()).map_err(|error| {
+                anyhow::anyhow!(
+                    "cannot use the CA in {shown}: {error}. Correct the clock, or add --replace for a new CA"
+                )
+            })?;
             let key = read(KEY)?.and_then(|pem| KeyPair::from_pem(&pem).ok()).map_or_else(KeyPair::generate, Ok)?;
             Issued::by(authority, key, &names)?
         }
         None => {
-            let leaf = previous.as_ref().and_then(|pem| CertificateDer::from_pem_slice(pem.as_bytes()).ok());
             ensure!(
-                leaf.is_none_or(|leaf| authority::is_self_signed(&leaf)),
+                leaf.is_none(),
                 "{shown}/{CERTIFICATE} is from a CA whose key is not here, so nothing was changed: restore ca.key and \
                  ca.crt, or add --replace for a new CA"
             );

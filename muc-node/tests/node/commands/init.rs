@@ -57,6 +57,33 @@ async fn environment_with_windows_line_endings_is_named_as_the_cause() {
 }
 
 #[tokio::test]
+async fn certificate_of_another_ca_is_replaced_only_on_request() {
+    let dir = tempfile::tempdir().unwrap();
+    assert_eq!(run(&["init", "ship.example"], dir.path()).await.code, 0);
+    let other = warren_testkit::peers::Ca::new(&dir.path().join("other")).unwrap();
+    other.issue_server_only(&["ship.example"]).unwrap();
+    let installed = dir.path().join("warren/clients.crt");
+    fs::copy(other.dir().join("ship.example.crt"), &installed).unwrap();
+    let before = fs::read(&installed).unwrap();
+
+    let output = run(&["certificate"], dir.path()).await;
+    assert!(output.code != 0 && output.err.contains("from another CA"), "{}", output.err);
+    assert_eq!(fs::read(&installed).unwrap(), before);
+    assert_eq!(run(&["certificate", "--replace"], dir.path()).await.code, 0);
+    assert_ne!(fs::read(&installed).unwrap(), before);
+}
+
+#[tokio::test]
+async fn ca_is_readable_and_init_warns_if_it_covers_a_whole_organisation() {
+    for (domain, warns) in [("example.org", true), ("example.co.uk", true), ("chat.example.org", false)] {
+        let dir = tempfile::tempdir().unwrap();
+        let output = run(&["init", domain, "--address", "192.0.2.2"], dir.path()).await;
+        assert_eq!(output.out.contains("for every name below"), warns, "{}", output.out);
+        assert_eq!(fs::metadata(dir.path().join("warren/ca.crt")).unwrap().permissions().mode() & 0o777, 0o644);
+    }
+}
+
+#[tokio::test]
 async fn certificate_replaces_a_ca_only_on_request() {
     let dir = tempfile::tempdir().unwrap();
     let path = |name: &str| dir.path().join("warren").join(name);
