@@ -29,8 +29,8 @@ pub fn derive_nick(name: &str) -> Option<String> {
 /// Turns `Ann Lee` or `ann.lee@example.org` into `ann.lee`.
 pub fn suggest_username(name: &str) -> Option<String> {
     let local = name.split('@').next().unwrap_or_default().replace(['\'', '’'], "");
-    let words: Vec<_> =
-        local.split(|c: char| c.is_whitespace() || "\"&/:<>,;()".contains(c)).filter(|it| !it.is_empty()).collect();
+    let words = local.split(|c: char| c.is_whitespace() || "\"“”&/:<>,;().".contains(c));
+    let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
     Some(NodePart::new(&words.join(".")).ok()?.as_str().to_owned())
 }
 

@@ -12,7 +12,7 @@ use crate::site::{SERVICE_FILE, Site};
 /// The path of the link in a command's output or on a page.
 pub fn link_in(text: &str) -> String {
     let start = text.find("/join/").or_else(|| text.find("/reset/")).unwrap_or_else(|| panic!("no link in {text}"));
-    text[start..].split(['"', '\n']).next().unwrap().to_owned()
+    text[start..].split(['"', '\n', '<']).next().unwrap().to_owned()
 }
 
 pub async fn redeem(addr: SocketAddr, link: &str, username: &str) -> Response {

@@ -251,6 +251,18 @@ async fn invitation_names_a_damaged_link_a_lookalike_and_inherited_memberships()
 }
 
 #[tokio::test]
+async fn list_that_is_pasted_again_keeps_the_links_that_were_handed_out() {
+    let (site, root) = start().await;
+    let invite = async |form: &str| submit(site.addr, "/admin/invite", &root, form).await.body;
+    let link = link_in(&invite("names=dora@example.org").await);
+    let page = invite("names=dora@example.org,+emil@example.org").await;
+    assert!(page.contains("dora has a link that still works") && page.contains("<bdi>emil</bdi>"), "{page}");
+    assert_eq!(site.get(&link, "").await.status, 200);
+    assert!(invite("user=dora").await.contains("The earlier link no longer works"));
+    assert_ne!(site.get(&link, "").await.status, 200);
+}
+
+#[tokio::test]
 async fn list_of_ten_thousand_people_is_paged_and_searchable() {
     let (site, root) = start().await;
     write_store(&site, |tx| {

@@ -1,11 +1,12 @@
 //! The form for sign-up links, and the list of unused sign-up and reset links.
 
+mod list;
+
 use askama::Template;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use warren_accounts::suggest_username;
 use warren_admin::{AccountLink, AccountRequest, Reply, Request};
 
 use super::{Admin, DAY_SECONDS, Feedback, PAGE_ROWS, show};
@@ -27,7 +28,7 @@ struct InvitationsPage<'a> {
     batch: Vec<Invitee>,
 }
 
-/// One line of a pasted list, and its result.
+/// One person of a pasted list, and its result.
 struct Invitee {
     line: String,
     user: String,
@@ -73,7 +74,7 @@ pub(super) async fn submit(
             Err(refusal) => refusal.into(),
         }
     } else {
-        invite(&admin, form.user.trim(), &form).await
+        invite_one(&admin, form.user.trim(), &form).await?
     };
     let form = if feedback.refusal.is_some() { form } else { InvitationForm::default() };
     respond(&admin, form, "", feedback, batch).await
@@ -90,23 +91,46 @@ async fn invite(admin: &Admin, user: &str, form: &InvitationForm) -> Feedback {
     Feedback::new(admin.change(request).await, confirmation)
 }
 
+async fn unused_links(admin: &Admin) -> Result<Vec<AccountLink>, Refusal> {
+    let select = |reply| if let Reply::AccountLink(link) = reply { Some(link) } else { None };
+    admin.call(Request::Accounts(AccountRequest::Links), select).await
+}
+
+fn has_sign_up_link(links: &[AccountLink], user: &str) -> bool {
+    links.iter().any(|link| link.purpose != "reset" && link.account.as_deref() == Some(user))
+}
+
+async fn invite_one(admin: &Admin, user: &str, form: &InvitationForm) -> Result<Feedback, Refusal> {
+    let had_link = has_sign_up_link(&unused_links(admin).await?, &user.to_lowercase());
+    let mut feedback = invite(admin, user, form).await;
+    if let Some(confirmation) = feedback.confirmation.as_mut().filter(|_| had_link) {
+        confirmation.push_str(" The earlier link no longer works.");
+    }
+    Ok(feedback)
+}
+
 /// A line that fails does not stop the others.
 async fn invite_all(admin: &Admin, names: &str, form: &InvitationForm) -> Result<Vec<Invitee>, Refusal> {
-    let lines: Vec<_> = names.lines().map(str::trim).filter(|line| !line.is_empty()).collect();
+    let entries = list::parse(names);
     let invalid = |message: String| Refusal::new(StatusCode::BAD_REQUEST, message);
-    if !(1..=MAX_NAMES).contains(&lines.len()) {
+    if !(1..=MAX_NAMES).contains(&entries.len()) {
         return Err(invalid(format!("enter 1 to {MAX_NAMES} people, one in each line")));
     }
     let mut invitees: Vec<Invitee> = Vec::new();
-    for line in lines {
-        let user = suggest_username(line).unwrap_or_else(|| line.to_owned());
+    let links = unused_links(admin).await?;
+    for list::Entry { text, username } in entries {
         // A second link for one username would end the first.
-        let feedback = if invitees.iter().any(|other| other.user == user) {
-            invalid(format!("an earlier line has the username {user}: invite this person with another")).into()
-        } else {
-            invite(admin, &user, form).await
+        let feedback = match &username {
+            Err(error) => invalid((*error).to_owned()).into(),
+            Ok(user) if invitees.iter().any(|other| other.user == *user) => {
+                invalid(format!("an earlier line has the username {user}: invite this person with another")).into()
+            }
+            Ok(user) if has_sign_up_link(&links, user) => {
+                invalid(format!("{user} has a link that still works. To replace it, invite this person alone")).into()
+            }
+            Ok(user) => invite(admin, user, form).await,
         };
-        invitees.push(Invitee { line: line.to_owned(), user, feedback });
+        invitees.push(Invitee { line: text, user: username.unwrap_or_default(), feedback });
     }
     Ok(invitees)
 }
@@ -118,8 +142,7 @@ async fn respond(
     feedback: Feedback,
     batch: Vec<Invitee>,
 ) -> Result<Response, Refusal> {
-    let select = |reply| if let Reply::AccountLink(link) = reply { Some(link) } else { None };
-    let mut links = admin.call(Request::Accounts(AccountRequest::Links), select).await?;
+    let mut links = unused_links(admin).await?;
     let total = links.len();
     links.retain(|link| link.account.as_deref().unwrap_or_default().contains(search));
     links.reverse();
