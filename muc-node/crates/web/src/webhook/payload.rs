@@ -6,6 +6,7 @@ mod alertmanager;
 mod alerts;
 mod blocks;
 mod charset;
+mod colour;
 mod form;
 mod generic;
 mod json;
@@ -104,7 +105,11 @@ fn extract(content_type: &str, body: &[u8], urgent: Option<&UrgentPosts>) -> Res
 }
 
 fn from_form(form: &Form, urgent: Option<&UrgentPosts>) -> Result<Message, Error> {
-    if let Some(payload) = form.get("payload") {
+    // Discord calls the field `payload_json`, and Uptime Kuma `data`.
+    let is_message = |json: &&str| from_json(json, urgent).is_ok_and(|message| !message.text.is_empty());
+    if let Some(payload) =
+        form.get("payload").or_else(|| form.get("payload_json").or(form.get("data")).filter(is_message))
+    {
         return from_json(payload, urgent);
     }
     Ok(form.to_slack_message().map_or_else(|| form.to_text(), |message| slack::to_text(&message)).into())

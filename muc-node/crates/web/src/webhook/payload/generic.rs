@@ -3,8 +3,8 @@
 use serde_json::Value;
 
 use super::json::{display, items};
-use super::markup;
 use super::text::{join, lines, link};
+use super::{colour, markup};
 
 const TEXT_FIELDS: &[&str] = &["title", "subject", "message", "msg", "body", "content", "description"];
 const URL_FIELDS: &[&str] = &["url", "ruleUrl"];
@@ -13,7 +13,9 @@ pub(super) fn to_text(message: &Value) -> String {
     let embeds = items(&message["embeds"]).map(|embed| {
         let author = link(&display(&embed["author"]["name"]), &display(&embed["author"]["url"]));
         let fields = items(&embed["fields"]).map(|field| join([plain(&field["name"]), plain(&field["value"])], ": "));
-        lines([author, words(embed), lines(fields), display(&embed["image"]["url"]), plain(&embed["footer"]["text"])])
+        let image = display(&embed["image"]["url"]);
+        let content = lines([author, words(embed), lines(fields), image, plain(&embed["footer"]["text"])]);
+        if content.is_empty() { content } else { format!("{}{content}", colour::mark(&embed["color"])) }
     });
     let metadata = message["metadata"].as_object().into_iter().flatten();
     let metadata = metadata.map(|(name, value)| format!("{name}: {}", display(value)));

@@ -1,64 +1,78 @@
-//! Rewrites the inline markup of Slack and Mattermost that XMPP clients would show raw. Emphasis, code and quotes stay,
-//! because XEP-0393 writes them in nearly the same way.
+//! Rewrites the markup of Slack, Mattermost and Discord that XMPP clients would show raw. Slack's emphasis, code and
+//! quotes stay, because XEP-0393 writes them in nearly the same way.
+
+use jiff::Timestamp;
 
 use super::text::link;
 
-/// The short codes that notifications commonly use. Others stay as they are.
-const EMOJI: &[(&str, &str)] = &[
-    ("+1", "👍"),
-    ("-1", "👎"),
-    ("alarm_clock", "⏰"),
-    ("arrow_down", "⬇️"),
-    ("arrow_right", "➡️"),
-    ("arrow_up", "⬆️"),
-    ("bangbang", "‼️"),
-    ("bell", "🔔"),
-    ("boom", "💥"),
-    ("bug", "🐛"),
-    ("construction", "🚧"),
-    ("exclamation", "❗"),
-    ("eyes", "👀"),
-    ("fire", "🔥"),
-    ("green_circle", "🟢"),
-    ("green_heart", "💚"),
-    ("heavy_check_mark", "✔️"),
-    ("hourglass", "⌛"),
-    ("information_source", "ℹ️"),
-    ("large_blue_circle", "🔵"),
+/// The short codes that only Slack has. The others are those of GitHub.
+const SLACK_EMOJI: &[(&str, &str)] = &[
+    ("helmet_with_white_cross", "⛑️"),
     ("large_green_circle", "🟢"),
     ("large_orange_circle", "🟠"),
     ("large_yellow_circle", "🟡"),
-    ("link", "🔗"),
-    ("lock", "🔒"),
-    ("mag", "🔍"),
-    ("no_bell", "🔕"),
-    ("no_entry", "⛔"),
-    ("no_entry_sign", "🚫"),
-    ("package", "📦"),
-    ("question", "❓"),
-    ("red_circle", "🔴"),
-    ("rocket", "🚀"),
-    ("rotating_light", "🚨"),
-    ("skull", "💀"),
-    ("sos", "🆘"),
-    ("tada", "🎉"),
-    ("thumbsdown", "👎"),
-    ("thumbsup", "👍"),
-    ("warning", "⚠️"),
-    ("wave", "👋"),
-    ("white_check_mark", "✅"),
-    ("white_circle", "⚪"),
-    ("x", "❌"),
-    ("zap", "⚡"),
+    ("robot_face", "🤖"),
 ];
 
 pub(super) fn to_plain(markup: &str) -> String {
-    let text = replace_emoji(&replace_markdown_links(&replace_references(markup)));
+    let text = replace_emoji(&replace_emphasis(&replace_markdown_links(&replace_references(markup))));
     text.replace("&lt;", "<").replace("&gt;", ">").replace("&amp;", "&")
 }
 
 pub(super) fn emoji(name: &str) -> Option<&'static str> {
-    EMOJI.iter().find(|(code, _)| *code == name).map(|(_, emoji)| *emoji)
+    let of_slack = || SLACK_EMOJI.iter().find(|(code, _)| *code == name).map(|(_, emoji)| *emoji);
+    emojis::get_by_shortcode(name).map(emojis::Emoji::as_str).or_else(of_slack)
+}
+
+/// Turns Markdown's `**bold**`, `~~deleted~~` and headings into XEP-0393, except in code.
+fn replace_emphasis(markup: &str) -> String {
+    let mut is_code_block = false;
+    let convert = |line: &str| {
+        is_code_block ^= line.matches("```").count() % 2 == 1;
+        if is_code_block || line.contains("```") {
+            return line.to_owned();
+        }
+        let level = line.bytes().take_while(|byte| *byte == b'#').count();
+        if let Some(heading) = line[level..].strip_prefix(' ').filter(|_| (2..=6).contains(&level)) {
+            return format!("*{}*", heading.replace("**", "").trim());
+        }
+        let spans = line.split('`').enumerate();
+        let convert = |(index, span): (usize, &str)| {
+            if index % 2 == 0 { halve_markers(&halve_markers(span, "**"), "~~") } else { span.to_owned() }
+        };
+        spans.map(convert).collect::<Vec<_>>().join("`")
+    };
+    markup.split('\n').map(convert).collect::<Vec<_>>().join("\n")
+}
+
+/// A pair of markers must enclose whole words, so that `2**8` and `**/*.rs` stay intact.
+fn halve_markers(span: &str, marker: &str) -> String {
+    let mut text = String::new();
+    let mut rest = span;
+    while let Some((before, after)) = rest.split_once(marker) {
+        text.push_str(before);
+        let is_edge = |c: char| !c.is_whitespace() && !"*/~".contains(c);
+        match after.split_once(marker) {
+            Some((inner, after))
+                if !before.ends_with(char::is_alphanumeric)
+                    && inner.starts_with(is_edge)
+                    && inner.ends_with(is_edge) =>
+            {
+                text.extend([&marker[1..], inner, &marker[1..]]);
+                rest = after;
+            }
+            _ => {
+                text.push_str(marker);
+                rest = after;
+            }
+        }
+    }
+    text + rest
+}
+
+/// The readers' time zones are unknown.
+fn format_time(unix_seconds: &str) -> Option<String> {
+    Some(Timestamp::from_second(unix_seconds.parse().ok()?).ok()?.strftime("%Y-%m-%d %H:%M:%S UTC").to_string())
 }
 
 /// Slack puts links, mentions and dates between angle brackets.
@@ -84,7 +98,12 @@ fn reference(inner: &str) -> Option<String> {
     if let Some(date) = target.strip_prefix("!date^") {
         // The fields are the timestamp, the format and an optional URL. The label is the formatted date.
         let fields: Vec<_> = date.splitn(3, '^').collect();
-        return Some(link(if label.is_empty() { fields[0] } else { label }, fields.get(2).unwrap_or(&"")));
+        let time = if label.is_empty() { format_time(fields[0])? } else { label.to_owned() };
+        return Some(link(&time, fields.get(2).unwrap_or(&"")));
+    }
+    // Discord's form of a date.
+    if let Some(date) = target.strip_prefix("t:") {
+        return format_time(date.split(':').next()?);
     }
     if let Some(address) = target.strip_prefix("mailto:").or(target.strip_prefix("tel:")) {
         return Some(link(label, address));
@@ -136,14 +155,14 @@ fn label_start(text: &str) -> Option<usize> {
     None
 }
 
-/// A code must not follow a word directly, so that identifiers such as `arn:x:1` stay intact.
+/// A code must not follow a word or a colon directly, so that `arn:x:1` and `fe80::cd:1` stay intact.
 fn replace_emoji(markup: &str) -> String {
     let mut text = String::new();
     let mut rest = markup;
     while let Some((before, after)) = rest.split_once(':') {
         text.push_str(before);
         match after.split_once(':').and_then(|(name, rest)| Some((emoji(name)?, rest))) {
-            Some((emoji, after)) if !before.ends_with(char::is_alphanumeric) => {
+            Some((emoji, after)) if !text.ends_with(|c: char| c.is_alphanumeric() || c == ':') => {
                 text.push_str(emoji);
                 rest = after;
             }

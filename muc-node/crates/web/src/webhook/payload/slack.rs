@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::json::{display, items};
 use super::text::{join, lines, link};
-use super::{blocks, markup};
+use super::{blocks, colour, markup};
 
 pub(super) fn to_text(message: &Value) -> String {
     let blocks = blocks::to_text(&message["blocks"]);
@@ -43,21 +43,11 @@ fn attachment(attachment: &Value) -> String {
         content = lines([part("fallback"), content]);
     }
     if !content.is_empty() {
-        content.insert_str(0, severity(&attachment["color"]));
+        content.insert_str(0, colour::mark(&attachment["color"]));
     }
     let actions = items(&attachment["actions"])
         .map(|action| link(&plain(action.get("text").unwrap_or(&action["name"])), &display(&action["url"])));
     lines([pretext, content, url("title_link"), url("image_url"), url("thumb_url"), lines(actions), part("footer")])
-}
-
-/// Flux, among others, tells a failure from a success only by the colour.
-fn severity(color: &Value) -> &'static str {
-    match color.as_str() {
-        Some("good") => "🟢 ",
-        Some("warning") => "🟡 ",
-        Some("danger") => "🔴 ",
-        _ => "",
-    }
 }
 
 fn plain(value: &Value) -> String {

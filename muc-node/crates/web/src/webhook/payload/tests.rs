@@ -106,10 +106,37 @@ fn markup_becomes_plain_text() {
             "[[CI] #1](https://ci.example) ![plot](http://a.example) a[0](b)",
             "[CI] #1 (https://ci.example) plot (http://a.example) a[0](b)",
         ),
+        ("**Down** ~~up~~ 2**8 **/*.rs `**a**` ** b **", "*Down* ~up~ 2**8 **/*.rs `**a**` ** b **"),
+        ("### Disk **full**", "*Disk full*"),
+        ("<t:1392734382:F> <t:x> <!date^0^{date}>", "2014-02-18 14:39:42 UTC <t:x> 1970-01-01 00:00:00 UTC"),
+        (":chart_with_upwards_trend: :robot_face: fe80::cd:1", "📈 🤖 fe80::cd:1"),
         (":fire::x: at 10:15:00 arn:x:1 :custom:", "🔥❌ at 10:15:00 arn:x:1 :custom:"),
     ] {
         assert_lines(&json!({"text": markup, "username": "ignored"}), &[expected]);
     }
+}
+
+#[test]
+fn colour_of_an_attachment_or_an_embed_becomes_a_mark() {
+    for (colours, expected) in [
+        (json!(["#e01e5a", "#FF0000", "D63232", "#f00", 16_711_680, "15158332"]), "🔴 a"),
+        (json!(["#daa038", "#FFA500", "warning"]), "🟡 a"),
+        (json!(["#2eb886", "#32CD32", "#36a64f", 65280]), "🟢 a"),
+        (json!(["#439FE0", "#000000", "#808080", "é", -1, null]), "a"),
+    ] {
+        for colour in colours.as_array().unwrap() {
+            assert_lines(&json!({"attachments": [{"color": colour, "text": "a"}]}), &[expected]);
+            assert_lines(&json!({"embeds": [{"color": colour, "title": "a"}]}), &[expected]);
+        }
+    }
+}
+
+#[test]
+fn both_encodings_of_uptime_kumas_webhook_post_its_message() {
+    let event = json!({"heartbeat": {"status": 0}, "monitor": {"name": "Shop"}, "msg": "[Shop] [🔴 Down] timeout"});
+    let form = format!("--b\r\nContent-Disposition: form-data; name=\"data\"\r\n\r\n{event}\r\n--b--\r\n");
+    assert_eq!(text(JSON, event.to_string()), "[Shop] [🔴 Down] timeout");
+    assert_eq!(text("multipart/form-data; boundary=b", form), "[Shop] [🔴 Down] timeout");
 }
 
 #[test]
