@@ -12,6 +12,32 @@ fn output_of(command: &mut Command) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
+/// Runs dpkg on a private copy of the system, with a `systemctl` that only records its calls.
+fn assert_removal_keeps_the_units_enabled_and_a_purge_removes_the_keys(package: &str, work: &Path) {
+    let script = r#"
+        mkdir system; mount -t tmpfs none system; mount -t tmpfs none /run
+        for dir in usr etc var; do
+          mkdir system/$dir system/$dir.work
+          mount -t overlay overlay -o lowerdir=/$dir,upperdir=$PWD/system/$dir,workdir=$PWD/system/$dir.work /$dir
+        done
+        mkdir -p /run/systemd/system
+        rm -f /usr/sbin/policy-rc.d /usr/bin/systemctl
+        printf '#!/bin/sh\necho "$@" >> /run/calls\n[ "$1" != is-enabled ] || echo enabled\n' > /usr/bin/systemctl
+        chmod +x /usr/bin/systemctl
+        export PATH=/usr/sbin:/usr/bin
+        dpkg --install "$0"; muc-node init --system ship.fleet.example
+        setpriv --reuid=nobody --regid=nogroup --clear-groups cat /etc/warren/ca.crt
+        dpkg --install "$0"
+        if grep -w start /run/calls; then exit 1; fi
+        dpkg --remove muc-node; dpkg --install "$0"
+        if grep disable /run/calls; then exit 1; fi
+        grep 'start.* muc-node.service' /run/calls; grep 'start.* muc-node-backup.timer' /run/calls
+        dpkg --purge muc-node
+        [ ! -e /etc/warren ]
+        dpkg --install "$0"; muc-node init --system ship.fleet.example"#;
+    output_of(Command::new("unshare").args(["--mount", "sh", "-exc", script, package]).current_dir(work));
+}
+
 #[test]
 fn debian_package_has_manual_pages_completions_the_web_client_and_a_private_environment_file() {
     let work = tempfile::tempdir().unwrap();
@@ -35,6 +61,9 @@ fn debian_package_has_manual_pages_completions_the_web_client_and_a_private_envi
     assert!(read("usr/share/warren/web-client/index.html").contains("/client/assets/"));
 
     assert!(read("usr/share/doc/muc-node/manual/docs/troubleshooting.html").contains("id=\"peerunreachable\""));
+
+    assert!(read("usr/share/doc/muc-node/manual/integrations/argo-cd/health.yaml").contains("FederatedRoom"));
+    assert_removal_keeps_the_units_enabled_and_a_purge_removes_the_keys(package.trim(), work.path());
 
     assert!(read("DEBIAN/conffiles").lines().any(|line| line == "/etc/default/muc-node"));
     assert_eq!(root.join("etc/default/muc-node").metadata().unwrap().permissions().mode() & 0o777, 0o600);
