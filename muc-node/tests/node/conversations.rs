@@ -2,6 +2,7 @@
 
 mod blocking;
 mod dino;
+mod phones;
 mod sites;
 
 use anyhow::{Context, Result, ensure};
@@ -56,6 +57,23 @@ async fn assert_excluded(client: &mut DirectClient, room: &str) -> Result<()> {
     }
     client.send_groupchat(room, "Hello").await?;
     assert_eq!(next_error(client).await?, "forbidden");
+    Ok(())
+}
+
+#[tokio::test]
+async fn headline_with_text_arrives_or_gets_an_error() -> Result<()> {
+    let node = DirectConfig::default().start().await?;
+    let mut alice = node.login("alice").await?;
+    let mut hatter = node.login("hatter").await?;
+    let room = start(&mut hatter, "alice").await?;
+    hatter.join(&room, "Hatter").await?;
+    let headline = |to: &str| format!("<message type='headline' to='{to}'><body>Disk full</body></message>");
+    alice.send(&headline(hatter.bare())).await?;
+    hatter.expect_body("Disk full").await?;
+    for to in [ROOM, "nobody@wonderland.lit", "bob@elsewhere.lit"] {
+        alice.send(&headline(to)).await?;
+        next_error(&mut alice).await.context(to)?;
+    }
     Ok(())
 }
 

@@ -3,8 +3,6 @@
 //! A session subscribes to a node of its account by listing `NODE+notify` among its entity capabilities (XEP-0163
 //! section 4.2). Capabilities are not cached across sessions, so their hash need not be verified.
 
-use std::collections::VecDeque;
-
 use jid::BareJid;
 use warren_xmpp::{Content, El, IqType, Stanza, StanzaWriter, Template, ns};
 use xmpp_parsers::ns::{BOOKMARKS, BOOKMARKS2, CAPS};
@@ -12,8 +10,8 @@ use xmpp_parsers::ns::{BOOKMARKS, BOOKMARKS2, CAPS};
 use crate::account::{EVENT_NODES, Event, Invitation};
 use crate::notification::NotificationFormat;
 
-/// Maximum size of the events that wait for a session's first subscription. The oldest make way.
-const MAX_MISSED_BYTES: usize = 8 << 10;
+/// Maximum size of the events that wait for a session's first subscription.
+const MAX_MISSED_BYTES: usize = 32 << 10;
 
 #[derive(Default)]
 pub(crate) struct PresenceState {
@@ -26,14 +24,18 @@ pub(crate) struct PresenceState {
     /// The id of the latest query, until the client has responded.
     pending_query: Option<Box<str>>,
     subscriptions: Vec<&'static str>,
+    /// The nodes to which the session has subscribed with a request.
+    requested: Vec<&'static str>,
     /// The events since the login, until the session's first presence has shown its subscriptions. A client reads its
     /// data before that, and would otherwise not learn of a change in between.
-    missed: Option<VecDeque<Event>>,
+    missed: Option<Vec<Event>>,
+    /// The nodes whose events did not fit into `missed`.
+    overflowed: Vec<&'static str>,
 }
 
 impl PresenceState {
     pub fn new() -> Self {
-        Self { missed: Some(VecDeque::new()), ..Self::default() }
+        Self { missed: Some(Vec::new()), ..Self::default() }
     }
 
     pub fn is_available(&self) -> bool {
@@ -49,21 +51,30 @@ impl PresenceState {
     }
 
     pub fn is_subscribed(&self, node: &str) -> bool {
-        self.subscriptions.contains(&node)
+        self.subscriptions.contains(&node) || self.requested.contains(&node)
+    }
+
+    pub fn set_subscribed(&mut self, node: &'static str, is_subscribed: bool) {
+        self.requested.retain(|other| *other != node);
+        self.requested.extend(is_subscribed.then_some(node));
     }
 
     /// Keeps the event if the session's subscriptions are still unknown.
     pub fn keep_if_missed(&mut self, event: &Event) {
         let Some(missed) = self.missed.as_mut().filter(|_| event.is_incremental()) else { return };
-        missed.push_back(event.clone());
-        while missed.iter().map(|event| event.message.bytes.len()).sum::<usize>() > MAX_MISSED_BYTES {
-            missed.pop_front();
+        if missed.iter().chain([event]).map(|event| event.message.bytes.len()).sum::<usize>() <= MAX_MISSED_BYTES {
+            missed.push(event.clone());
+        } else if !self.overflowed.contains(&event.node) {
+            self.overflowed.push(event.node);
         }
     }
 
-    /// Removes the kept events, and returns those to which the session has subscribed.
-    pub fn take_missed(&mut self) -> Vec<Event> {
-        self.missed.take().into_iter().flatten().filter(|event| self.is_subscribed(event.node)).collect()
+    /// Removes the kept events, and returns those to which the session has subscribed. Returns `None` if they are
+    /// incomplete.
+    pub fn take_missed(&mut self) -> Option<Vec<Event>> {
+        let is_complete = !std::mem::take(&mut self.overflowed).iter().any(|node| self.is_subscribed(node));
+        let events = self.missed.take().into_iter().flatten().filter(|event| self.is_subscribed(event.node));
+        is_complete.then(|| events.collect())
     }
 
     /// Whether the bookmark alone would not show the conversation. profanity reads its bookmarks only at login. Gajim

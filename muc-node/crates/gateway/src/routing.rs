@@ -11,6 +11,7 @@ use warren_xmpp::{
 };
 use xmpp_parsers::disco::{DiscoInfoResult, Identity, Item};
 
+use crate::account::subscription;
 use crate::login::Login;
 use crate::settings::Settings;
 use crate::{file_share, upload};
@@ -29,6 +30,8 @@ pub(crate) enum Route {
     Account(Stanza),
     /// The stanza is the session's own presence, available or unavailable.
     Presence(Stanza),
+    /// The stanza subscribes the session to a node of its account, or unsubscribes it.
+    Subscription(Stanza),
     /// The stanza responds to a request of the gateway.
     Response(Stanza),
     /// The stanza is handled, and this is the response, if there is one.
@@ -43,6 +46,10 @@ pub(crate) fn route(mut stanza: Stanza, jid: &FullJid, login: &Login, settings: 
     }
     if let Some(invitation) = to_mediated_invitation(&stanza, settings) {
         (stanza.head, stanza.content) = invitation;
+    }
+    // Nothing answers a headline with an error (RFC 6121 section 8.5), so its text would vanish.
+    if stanza.head.type_ == MessageType::Headline && stanza.content.has("body", ns::CLIENT) {
+        stanza.head.type_ = MessageType::Chat.into();
     }
     match stanza.head.to.as_ref().map_or(&*settings.domain, |to| to.domain().as_str()) {
         domain if domain == &*settings.service => to_rooms(stanza, login),
@@ -165,8 +172,9 @@ fn local_iq(mut iq: Stanza, login: &Login, settings: &Settings) -> Route {
     if login.room.is_some() && !is_for_own_account {
         return refuse(head, Condition::ServiceUnavailable, "an invited guest can read profiles only through the room");
     }
+    let is_subscription = is_for_own_account && subscription::is_request(&iq);
     iq.head.to.get_or_insert_with(|| login.account.clone().into());
-    Route::Account(iq)
+    if is_subscription { Route::Subscription(iq) } else { Route::Account(iq) }
 }
 
 fn is_for_upload_service(head: &Head, settings: &Settings) -> bool {

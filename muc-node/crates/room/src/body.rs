@@ -13,7 +13,8 @@ use warren_xmpp::{Content, ns};
 pub(crate) use self::plain::without_markers;
 use crate::feature::retract;
 
-/// Only this many characters of a message are searched for names and included in a notification.
+/// Only this many characters of a message are searched for names and included in a notification. A [`GAP`] does not
+/// count.
 const MAX_TEXT_CHARS: usize = 4096;
 /// Stands for a character that is not prose. It is neither white space nor part of a word.
 pub(crate) const GAP: char = '\u{fffc}';
@@ -28,8 +29,10 @@ fn whole(content: &Content) -> Option<String> {
 }
 
 fn shorten(mut text: String) -> String {
-    if text.len() > MAX_TEXT_CHARS {
-        text.truncate(byte_offset(&text, MAX_TEXT_CHARS));
+    if text.len() > MAX_TEXT_CHARS
+        && let Some((end, _)) = text.char_indices().filter(|(_, c)| *c != GAP).nth(MAX_TEXT_CHARS)
+    {
+        text.truncate(end);
     }
     text
 }
@@ -97,6 +100,20 @@ mod tests {
 
     use super::*;
     use crate::mention::without_links;
+
+    #[test]
+    fn quotations_and_code_do_not_use_up_the_limit() {
+        let long = "x".repeat(4800);
+        let body = |text: String| Content::empty().with(El::new("body").text(&text));
+        let range = El::new("body").attr("start", "0").attr("end", "4800");
+        let reply = body(format!("{long}@cara"))
+            .with(El::ns("reply", ns::REPLY).attr("id", "1"))
+            .with(El::ns("fallback", ns::FALLBACK).attr("for", ns::REPLY).child(range));
+        for content in [reply, body(format!("> {long}\n@cara")), body(format!("```\n{long}\n```\n@cara"))] {
+            assert!(prose(&content).unwrap().ends_with("@cara"));
+        }
+        assert_eq!(prose(&body(format!("{long} @cara"))).unwrap().len(), MAX_TEXT_CHARS);
+    }
 
     #[test]
     fn vectors_of_the_web_client_hold() {

@@ -7,7 +7,7 @@ use super::{AccountData, Response, pep};
 
 /// The features of an account. Gajim uses XEP-0402 bookmarks only with `#compat-pep`, `config-node-max` and
 /// `publish-options`. Dino and Converse.js look for `#compat`. Dino 0.4 crashes when it queries the archive of a room,
-/// unless the account advertises an archive too.
+/// unless the account advertises an archive too. Monal ignores all bookmarks without `create-nodes` and `subscribe`.
 const ACCOUNT_FEATURES: &[&str] = &[
     ns::DISCO_INFO,
     ns::DISCO_ITEMS,
@@ -20,6 +20,7 @@ const ACCOUNT_FEATURES: &[&str] = &[
     "http://jabber.org/protocol/pubsub#auto-subscribe",
     "http://jabber.org/protocol/pubsub#config-node",
     "http://jabber.org/protocol/pubsub#config-node-max",
+    "http://jabber.org/protocol/pubsub#create-nodes",
     "http://jabber.org/protocol/pubsub#delete-items",
     "http://jabber.org/protocol/pubsub#delete-nodes",
     "http://jabber.org/protocol/pubsub#filtered-notifications",
@@ -32,6 +33,7 @@ const ACCOUNT_FEATURES: &[&str] = &[
     "http://jabber.org/protocol/pubsub#purge-nodes",
     "http://jabber.org/protocol/pubsub#retract-items",
     "http://jabber.org/protocol/pubsub#retrieve-items",
+    "http://jabber.org/protocol/pubsub#subscribe",
     "urn:xmpp:bookmarks:1#compat",
     "urn:xmpp:bookmarks:1#compat-pep",
     "urn:xmpp:bookmarks-conversion:0",

@@ -17,6 +17,7 @@ mod inbox;
 mod pep;
 mod profile;
 pub mod sasl;
+pub(crate) mod subscription;
 #[cfg(test)]
 mod tests;
 

@@ -11,6 +11,7 @@ use super::{AccountData, Collection, Edit, PUBSUB_ERRORS, PUBSUB_OWNER, Refusal,
 
 /// The node of the read positions (XEP-0490).
 pub(super) const DISPLAYED: &str = "urn:xmpp:mds:displayed:0";
+const STORED_NODES: &str = "this service stores only bookmarks, read positions, a nickname, an avatar and a vCard";
 const ACCESS_MODEL: &str = "pubsub#access_model";
 const OPEN: &str = "open";
 const WHITELIST: &str = "whitelist";
@@ -144,25 +145,33 @@ pub(super) fn get(data: &AccountData, pubsub: &ChildRef<'_>, is_owner: bool) -> 
     Ok(Some(El::ns("pubsub", ns::PUBSUB).child(El::new("items").attr("node", name).children(items))))
 }
 
-/// Publishes or retracts an item.
+/// Publishes or retracts an item, or creates a node.
 pub(super) fn set(edit: &mut Edit<'_>, pubsub: &ChildRef<'_>) -> Response {
     let children = pubsub.children();
     if let Some(request) = children.find("publish", ns::PUBSUB) {
         publish(edit, &request, children.find("publish-options", ns::PUBSUB))
     } else if let Some(request) = children.find("retract", ns::PUBSUB) {
         retract(edit, &request).map(|()| None)
-    } else if children.has("create", ns::PUBSUB) {
-        Err(unsupported("create-nodes", "accounts of this service have a fixed set of nodes"))
+    } else if let Some(request) = children.find("create", ns::PUBSUB) {
+        create(edit, &request, children.find("configure", ns::PUBSUB)).map(|()| None)
     } else {
-        Err(unsupported("subscribe", "only an account's own sessions receive its notifications"))
+        Err(unsupported("subscription-options", "a subscription has no options"))
     }
+}
+
+fn create(edit: &mut Edit<'_>, request: &ChildRef<'_>, configuration: Option<ChildRef<'_>>) -> Result<(), Refusal> {
+    let node = request.attr("node").and_then(|name| Node::named(&name));
+    let node = node.ok_or_else(|| Refusal::new(ErrorType::Auth, Condition::Forbidden, STORED_NODES))?;
+    if node.exists(edit.data()) {
+        return Err(Refusal::new(ErrorType::Cancel, Condition::Conflict, "the node exists"));
+    }
+    let model = configuration.as_ref().and_then(requested_access_model);
+    model.map_or(Ok(()), |model| set_access_model(edit, node, &model))
 }
 
 fn publish(edit: &mut Edit<'_>, request: &ChildRef<'_>, options: Option<ChildRef<'_>>) -> Response {
     let name = request.attr("node").unwrap_or_default();
-    let node = Node::named(&name).ok_or_else(|| {
-        unsupported("publish", "this service stores only bookmarks, read positions, a nickname, an avatar and a vCard")
-    })?;
+    let node = Node::named(&name).ok_or_else(|| unsupported("publish", STORED_NODES))?;
     let items = request.children();
     let item = items.find("item", ns::PUBSUB).filter(|_| items.len() == 1);
     let content = item.map(|item| item.children()).filter(|content| content.len() == 1).unwrap_or_default();

@@ -2,9 +2,12 @@
 
 use std::time::Duration;
 
-use warren_xmpp::{Event, Head, Kind, PresenceType, Refusal, Stanza, StreamFault, direct, error_reply};
+use warren_xmpp::{
+    Event, Head, Kind, PresenceType, Refusal, Stanza, StreamCondition, StreamFault, direct, error_reply,
+};
 
 use super::{Gateway, binding};
+use crate::account::subscription;
 use crate::blocking;
 use crate::io::{Output, StreamId};
 use crate::outgoing::Outgoing;
@@ -57,9 +60,21 @@ impl Gateway {
             Route::Rooms(stanza) => self.outputs.push_back(Output::Node(direct::Event::Stanza { connection, stanza })),
             Route::Account(request) => self.outputs.push_back(Output::AccountRequest(request)),
             Route::Presence(presence) => self.handle_presence(slot, presence),
+            Route::Subscription(request) => {
+                let (response, node) = subscription::handle(&request, &mut session.presence);
+                self.outputs.extend(node.map(|node| Output::Subscribed(session.jid().clone(), vec![node])));
+                if let Some(response) = response {
+                    self.reply(slot, &response);
+                }
+            }
             Route::Response(response) => {
                 let Some(nodes) = session.presence.handle_response(&response) else { return };
-                for event in session.presence.take_missed() {
+                let Some(missed) = session.presence.take_missed() else {
+                    let fault =
+                        StreamFault::new(StreamCondition::Reset, "too much has changed since the login: reconnect");
+                    return self.end_session(slot, EndReason::Resync, Some(&fault));
+                };
+                for event in missed {
                     self.writable.extend(session.push(Outgoing::template(&event.message, &self.usage)));
                 }
                 if !nodes.is_empty() {

@@ -93,15 +93,33 @@ fn first_subscription_receives_the_changes_since_the_login() {
 }
 
 #[test]
-fn only_the_newest_changes_wait_for_a_subscription() {
+fn session_that_has_missed_too_many_changes_is_told_to_reconnect() {
+    for (changes, node, must_reconnect) in [(100, BOOKMARKS, false), (1000, BOOKMARKS, true), (1000, NICK, false)] {
+        let mut fixture = Fixture::new(settings());
+        let alice = fixture.connect("alice");
+        for id in 0..changes {
+            publish(&mut fixture, BOOKMARKS, &id.to_string());
+        }
+        let output = advertise(&mut fixture, &alice, "1", &[node]);
+        assert_eq!(output.contains("<stream:error><reset"), must_reconnect, "{output}");
+        assert_eq!(item_ids(&output).len(), if changes == 100 { changes } else { 0 });
+    }
+}
+
+#[test]
+fn session_subscribes_and_unsubscribes_with_requests() {
     let mut fixture = Fixture::new(settings());
     let alice = fixture.connect("alice");
-    let ids: Vec<_> = (0..1000).map(|number| number.to_string()).collect();
-    for id in &ids {
-        publish(&mut fixture, BOOKMARKS, id);
+    fixture.send(alice.stream, "<presence/>");
+    for (name, node, jid, response, nodes) in [
+        ("subscribe", NICK, "hatter@users.lit", "<invalid-jid", &[][..]),
+        ("subscribe", "urn:example", "alice@users.lit", "<item-not-found", &[]),
+        ("subscribe", NICK, "alice@users.lit", "subscription='subscribed'", &[NICK]),
+        ("unsubscribe", NICK, "alice@users.lit", "subscription='none'", &[]),
+    ] {
+        let request =
+            format!("<pubsub xmlns='{}'><{name} node='{node}' jid='{jid}'/></pubsub>", warren_xmpp::ns::PUBSUB);
+        assert_contains(&fixture.send(alice.stream, &format!("<iq type='set' id='1'>{request}</iq>")), response);
+        assert_eq!(notified(&mut fixture, &alice), nodes);
     }
-    let output = advertise(&mut fixture, &alice, "1", &[BOOKMARKS]);
-    let received = item_ids(&output);
-    assert!((20..100).contains(&received.len()), "{received:?}");
-    assert_eq!(received, ids[ids.len() - received.len()..]);
 }

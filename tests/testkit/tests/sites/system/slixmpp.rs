@@ -11,6 +11,7 @@ use warren_testkit::direct::{self, DirectConfig};
 use warren_testkit::node::Node;
 use warren_testkit::peers::World;
 use warren_testkit::peers::world::{PASSWORD, Site};
+use warren_testkit::peers::xml::body_of;
 
 /// A script takes a few seconds on an idle machine. The rest is a margin for busy ones.
 const TIMEOUT: Duration = Duration::from_mins(2);
@@ -63,6 +64,44 @@ async fn slixmpp_clients_connect_directly_with_tls_and_scram() -> Result<()> {
     let output = timeout(TIMEOUT, clients.output()).await.context("the slixmpp clients did not finish")??;
     ensure!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), node.child().report());
     node.stop().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn example_bot_answers_each_private_message_once_also_after_a_restart() -> Result<()> {
+    let node = DirectConfig::default().start().await?;
+    let bot = format!("hare@{}", direct::DOMAIN);
+    let start_bot = || {
+        let mut command = Command::new("/usr/bin/python3");
+        command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../examples/bot/echo.py"));
+        command.args([&bot, "127.0.0.1", &node.addr().port().to_string()]).arg(node.ca().path());
+        command.env("BOT_PASSWORD", direct::PASSWORD).kill_on_drop(true).spawn()
+    };
+    let open = async |name: &str, text: &str| -> Result<_> {
+        let mut user = node.login(name).await?;
+        let request = format!("<conversation xmlns='urn:warren:conversations:0' with='{bot}'/>");
+        let response = user.iq("set", None, &request).await?;
+        let room = response.children().find_map(|child| child.attr("room")).context("no conversation")?.to_owned();
+        user.join(&room, name).await?;
+        user.send_groupchat(&room, text).await?;
+        Ok((user, room))
+    };
+    let next_answer = async |user: &mut direct::DirectClient| -> Result<_> {
+        let is_answer = |stanza: &_| body_of(stanza).is_some_and(|body| body.starts_with("You wrote"));
+        Ok(body_of(&user.expect("an answer", is_answer).await?).unwrap_or_default())
+    };
+
+    let (mut alice, room) = open("alice", "before the login").await?;
+    let mut process = start_bot()?;
+    assert_eq!(next_answer(&mut alice).await?, "You wrote: before the login");
+    let (mut hatter, _) = open("hatter", "in a new conversation").await?;
+    assert_eq!(next_answer(&mut hatter).await?, "You wrote: in a new conversation");
+    process.kill().await?;
+    alice.send_groupchat(&room, "while it is down").await?;
+    let _process = start_bot()?;
+    assert_eq!(next_answer(&mut alice).await?, "You wrote: while it is down");
+    alice.send_groupchat(&room, "live").await?;
+    assert_eq!(next_answer(&mut alice).await?, "You wrote: live");
+    Ok(())
 }
 
 mod system {
