@@ -42,7 +42,9 @@ class EchoBot:
         if room.startswith(CONVERSATION_PREFIX) and room not in self.rooms:
             self.rooms.add(room)
             self.unanswered[room] = []
-            self.client.make_presence(pto=f"{room}/{self.nick}").enable("muc_join").send()
+            presence = self.client.make_presence(pto=f"{room}/{self.nick}")
+            presence.enable("muc_join")
+            presence.send()
 
     def on_message(self, message: Any) -> None:
         room, author = message["from"].bare, message["from"].resource

@@ -22,7 +22,7 @@ fn assert_removal_keeps_the_units_enabled_and_a_purge_removes_the_keys(package: 
         done
         mkdir -p /run/systemd/system
         rm -f /usr/sbin/policy-rc.d /usr/bin/systemctl
-        printf '#!/bin/sh\necho "$@" >> /run/calls\n[ "$1" != is-enabled ] || echo enabled\n' > /usr/bin/systemctl
+        printf '#!/bin/sh\necho "$@" >> /run/calls\ncase "$*" in *is-enabled*) echo enabled ;; esac\n' > /usr/bin/systemctl
         chmod +x /usr/bin/systemctl
         export PATH=/usr/sbin:/usr/bin
         dpkg --install "$0"; muc-node init --system ship.fleet.example

@@ -53,7 +53,7 @@ impl PeerFeature<'_, Transfers> {
         {
             // The peer sends the requested blocks in any case, and the link may recover meanwhile.
             Step::End(FileState::OnRequest)
-                if supplier.as_ref() == Some(&download.supplier)
+                if self.can_fetch_from(&download.supplier)
                     && self.state.windows.values().any(|window| window.contains(id)) => {}
             Step::End(state) => self.end_download(id, state),
             Step::Fail(failure) => self.fail_download(id, failure),
