@@ -214,7 +214,9 @@ impl Flow {
     /// the same, and the reset does no harm then.
     pub fn stuck_at(&self) -> Option<Duration> {
         let since = self.window.waiting_since()?.max(self.last_heartbeat);
-        let patience = (self.window.smoothed_round_trip()? * STUCK_ROUND_TRIPS).max(MIN_STUCK_TIME);
-        (self.has_prompt_heartbeats && self.has_much_in_transit()).then_some(since + patience)
+        let patience = (self.window.expected_round_trip()? * STUCK_ROUND_TRIPS).max(MIN_STUCK_TIME);
+        // After a burst of loss, the acknowledgements are late too, but they keep coming.
+        let at = (since + patience).max(self.window.last_ack() + patience / STUCK_ROUND_TRIPS);
+        (self.has_prompt_heartbeats && self.has_much_in_transit()).then_some(at)
     }
 }

@@ -14,7 +14,7 @@ const MAX_WINDOW_BYTES: usize = 2 << 20;
 const MIN_QUEUE_DELAY: Duration = Duration::from_millis(500);
 /// Another flow can fill the queue of a shared link, and a window that yields to all delay would starve. If the link has
 /// capacity, the window therefore keeps this size, up to a round trip of [`MAX_COMPETING_ROUND_TRIP`].
-const COMPETING_WINDOW_BYTES: u64 = 32 << 10;
+const COMPETING_WINDOW_BYTES: usize = 32 << 10;
 const MAX_COMPETING_ROUND_TRIP: Duration = Duration::from_secs(4);
 /// The chunks by which urgent and live messages may exceed the window.
 const RESERVE_CHUNKS: usize = 3;
@@ -39,9 +39,9 @@ const RESTART_IDLE_TIME: Duration = Duration::from_secs(2);
 /// acknowledgements, and stops with them when the bearer changes. A burst would fill the queue of the slower one.
 const UNUSED_TIME: Duration = Duration::from_millis(50);
 const UNUSED_SEGMENTS: usize = 8;
-/// The acknowledgements of such a window follow each other too quickly for a busy sender. Each would otherwise take away
-/// the space that the previous one has freed.
-const HUGE_WINDOW_BYTES: usize = 256 << 10;
+/// Beyond this bandwidth-delay product, acknowledgements follow each other too quickly for a busy sender. Each would
+/// otherwise take away the space that the previous one has freed.
+const LONG_FAT_LINK_BYTES: usize = 160 << 10;
 /// What the last acknowledgements of a fast bearer release goes to its successor. Beyond this size, the window therefore
 /// grows by only a quarter in each round trip, and its chunks grow more slowly.
 const LARGE_WINDOW_BYTES: usize = 16 << 10;
@@ -120,6 +120,8 @@ struct Delivered {
 #[derive(Debug)]
 struct Request {
     sent_at: Duration,
+    /// The smoothed round trip at that time.
+    expected_round_trip: Option<Duration>,
     /// The data since the previous request.
     bytes: usize,
     /// The data of the earlier requests that were outstanding.
@@ -188,19 +190,20 @@ impl Window {
     /// acknowledgements, which is 9 % with `Slow`.
     pub fn file_chunk_bytes(&self) -> usize {
         let double = 2 * self.min_chunk_bytes + CHUNK_OVERHEAD_BYTES;
-        let bytes_in = |time: Duration| {
-            let bytes = u128::from(self.bytes_per_second.unwrap_or_default()) * time.as_millis() / 1000;
-            usize::try_from(bytes).unwrap_or(usize::MAX)
-        };
         // The other chunks of the window must keep the link busy while one is being acknowledged.
-        let round_trip_bytes = bytes_in(self.base_round_trip.unwrap_or_default()).saturating_sub(self.base_bytes);
+        let round_trip_bytes = self.bytes_in(self.base_round_trip.unwrap_or_default()).saturating_sub(self.base_bytes);
         let fills_link = self.size.next_multiple_of(double) - double > round_trip_bytes;
-        let is_short = double <= bytes_in(MAX_FILE_CHUNK_TIME);
+        let is_short = double <= self.bytes_in(MAX_FILE_CHUNK_TIME);
         if fills_link && is_short && double <= MAX_CHUNK_BYTES {
             self.chunk_bytes().max(double)
         } else {
             self.chunk_bytes()
         }
+    }
+
+    fn bytes_in(&self, time: Duration) -> usize {
+        let bytes = u128::from(self.bytes_per_second.unwrap_or_default()) * time.as_millis() / 1000;
+        usize::try_from(bytes).unwrap_or(usize::MAX)
     }
 
     /// Whether a further chunk may be sent. Always true while no acknowledgement is expected.
@@ -230,6 +233,15 @@ impl Window {
     /// When the oldest outstanding request was sent.
     pub fn waiting_since(&self) -> Option<Duration> {
         self.requests.front().map(|request| request.sent_at)
+    }
+
+    /// The smoothed round trip when the oldest outstanding request was sent. Late acknowledgements do not lengthen it.
+    pub(super) fn expected_round_trip(&self) -> Option<Duration> {
+        self.requests.front()?.expected_round_trip.or(self.smoothed_round_trip)
+    }
+
+    pub(super) fn last_ack(&self) -> Duration {
+        self.last_ack
     }
 
     /// The round trip of recent chunks, including the time that they spent in queues.
@@ -306,6 +318,7 @@ impl Window {
         let fills_window = !self.requests.is_empty() && self.requested >= self.size;
         self.requests.push_back(Request {
             sent_at: now,
+            expected_round_trip: self.smoothed_round_trip,
             bytes,
             bytes_ahead: self.requested - bytes,
             delivered_before: self.delivered,
@@ -320,7 +333,8 @@ impl Window {
     /// some delay to other flows. `inbound_bytes` is the data that has arrived since no request was last outstanding.
     pub(super) fn acknowledge(&mut self, competes: bool, inbound_bytes: usize, now: Duration) -> Option<Sample> {
         // Acknowledgements that arrive together leave no time to use the space between them.
-        if std::mem::replace(&mut self.last_ack, now) < now && self.size < HUGE_WINDOW_BYTES {
+        let is_long_fat = self.bytes_in(self.base_round_trip.unwrap_or_default()) >= LONG_FAT_LINK_BYTES;
+        if std::mem::replace(&mut self.last_ack, now) < now && !is_long_fat {
             self.drop_unused_space();
         }
         let request = self.requests.pop_front()?;
@@ -394,14 +408,13 @@ impl Window {
             rate => rate.unwrap_or_default().max(measured),
         };
         self.bytes_per_second = Some(rate);
-        let bytes_in = |time: Duration| u128::from(rate) * time.as_millis() / 1000;
-        let share = if competes { bytes_in(MAX_COMPETING_ROUND_TRIP).min(COMPETING_WINDOW_BYTES.into()) } else { 0 };
-        let target = bytes_in(intended_round_trip).max(share);
+        let share = if competes { self.bytes_in(MAX_COMPETING_ROUND_TRIP).min(COMPETING_WINDOW_BYTES) } else { 0 };
+        let target = self.bytes_in(intended_round_trip).max(share);
         // A window grows only by what the link has just delivered.
         let growth = if self.size < LARGE_WINDOW_BYTES { sample.bytes } else { sample.bytes / 4 };
         let max = (self.size + growth).min(MAX_WINDOW_BYTES);
         self.peak_size = self.peak_size.max(self.size);
-        self.size = usize::try_from(target).unwrap_or(max).min(max).max(2 * self.min_chunk_bytes);
+        self.size = target.min(max).max(2 * self.min_chunk_bytes);
         self.size = self.size.min(self.slow_link_size(base).unwrap_or(MAX_WINDOW_BYTES));
         // The data has crossed the old bearer, and its acknowledgement the new one.
         if sample.round_trip > intended_round_trip * 3 / 2 {

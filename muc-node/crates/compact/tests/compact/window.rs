@@ -165,3 +165,20 @@ fn a_sender_that_has_paused_sends_no_burst() {
     }
     assert!(link.flow.window().requested_bytes() < 6 << 10, "{:?}", link.flow);
 }
+
+/// The kernel would repeat all lost data when the slower bearer delivers its first response, about 5 s after the fall.
+#[test]
+fn late_acknowledgements_postpone_a_reset_only_while_they_continue() {
+    let millis = Duration::from_millis;
+    for (late_by, reset_by) in [(2000, 4000), (3800, 4800)] {
+        let mut link = Saturated::new(536);
+        link.flow.on_peer_state(None, link.now);
+        link.run(1_250_000, millis(50), millis(500));
+        let fall = link.now;
+        for _ in 0..link.acks.len() / 2 {
+            link.flow.acknowledge(fall + millis(late_by));
+        }
+        let stuck_for = link.flow.stuck_at().unwrap().saturating_sub(fall);
+        assert!((millis(reset_by - 200)..=millis(reset_by)).contains(&stuck_for), "{stuck_for:?}");
+    }
+}
