@@ -168,7 +168,7 @@ export class Client implements Context {
 
   async create(name: string, description: string, access: "public" | "private", allSites?: { listed: boolean }) {
     // Such a room has one address on all sites, and any of them may already use the plain name.
-    const localpart = localpartFor(allSites ? `${[...name].slice(0, 40).join("")} ${newId().slice(-4)}` : name);
+    const localpart = localpartFor(allSites ? `${[...name].slice(0, 40).join("")} ${newId().slice(-5)}` : name);
     const jid = `${localpart ?? newId()}@${this.account.roomDomain}`;
     if (this.rooms.get(jid)?.occupancy.joined) throw new Failure("room-exists");
     const room = this.#add({ jid, name });

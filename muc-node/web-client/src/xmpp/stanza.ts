@@ -36,9 +36,12 @@ export const resource = (jid: string) => jid.slice(bare(jid).length + 1);
 export const localpart = (jid: string) => bare(jid).replace(/@.*/, "");
 export const domain = (jid: string) => bare(jid).replace(/.*@/, "");
 
-/** Unlike `crypto.randomUUID`, this also works on a page without TLS. */
+/**
+ * Returns 96 random bits in hexadecimal, which the compact link sends as 12 bytes. Unlike `crypto.randomUUID`, this also
+ * works on a page without TLS.
+ */
 export const newId = () =>
-  Array.from(crypto.getRandomValues(new Uint32Array(3)), (part) => part.toString(36)).join("-");
+  Array.from(crypto.getRandomValues(new Uint8Array(12)), (byte) => byte.toString(16).padStart(2, "0")).join("");
 
 /** A shorter id, which must be unique and unguessable only until the response arrives. */
 export const newRequestId = () => btoa(String.fromCharCode(...crypto.getRandomValues(new Uint8Array(6))));

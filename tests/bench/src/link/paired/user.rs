@@ -43,12 +43,10 @@ impl User {
         Self { room, nick, seed, output, received }
     }
 
-    /// Returns the `origin-id`, which has the web client's form: three random numbers in base 36.
+    /// Returns the `origin-id`, which has the web client's form: 96 random bits in hexadecimal.
     fn send(&mut self, content: &str) -> Result<String> {
         self.seed = Sha1::digest(self.seed).into();
-        let mut id: String = self.seed.iter().filter_map(|byte| char::from_digit(u32::from(*byte) % 36, 36)).collect();
-        id.insert(7, '-');
-        id.insert(15, '-');
+        let id = data_encoding::HEXLOWER.encode(&self.seed[..12]);
         let origin = format!("<origin-id xmlns='{}' id='{id}'/>", ns::SID);
         let stanza = format!("<message type='groupchat' to='{}' id='{id}'>{content}{origin}</message>", self.room);
         self.output.send(stanza).context("a user's connection has ended")?;
