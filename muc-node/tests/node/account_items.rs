@@ -76,7 +76,7 @@ mod system {
     /// The CPU time of all threads, in nanoseconds.
     fn cpu_time(node: &DirectNode) -> Result<u64> {
         let mut total = 0;
-        for thread in std::fs::read_dir(format!("/proc/{}/task", node.pid().unwrap()))? {
+        for thread in std::fs::read_dir(format!("/proc/{}/task", node.pid()))? {
             let times = std::fs::read_to_string(thread?.path().join("schedstat")).unwrap_or_default();
             total += times.split(' ').next().and_then(|time| time.parse::<u64>().ok()).unwrap_or(0);
         }

@@ -15,12 +15,12 @@ use warren_testkit::pki;
 use warren_tls::{ClientSide, Files};
 
 use self::client::{audit_line, call, connect, error, jid, log, next, socket_path, status};
-use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT};
+use crate::common::{ALICE, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT};
 
 /// A node on SQLite, with Alice as an occupant of [`ROOM`].
 struct Running {
     site: ComponentSite,
-    node: Node,
+    node: NodeProcess,
     link: Link,
     api: Client,
     acceptor: Acceptor,
@@ -38,7 +38,7 @@ impl Running {
         let site = ComponentSite::for_acceptor(&acceptor);
         let socket = site.dir.path().join("admin.sock");
         let args = [site.args(), vec![format!("--socket={}", socket.display())], prepare(&site)].concat();
-        let node = Node::start(&args);
+        let node = NodeProcess::spawn(&args);
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
         Self { site, node, link, api: Client::unix(socket), acceptor }
@@ -66,7 +66,7 @@ async fn default_socket_is_private_and_shutdown_leaves_no_files_behind() {
 async fn socket_can_be_disabled() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    let node = Node::start(&[site.args(), vec!["--socket=off".to_owned()]].concat());
+    let node = NodeProcess::spawn(&[site.args(), vec!["--socket=off".to_owned()]].concat());
     node.wait_for_log("the store is open").await;
     assert!(!node.log().contains("administration socket"), "{}", node.log());
 }
@@ -75,7 +75,7 @@ async fn socket_can_be_disabled() {
 async fn control_listener_serves_a_node_without_a_service_and_audits_the_named_caller() {
     let dir = tempfile::tempdir().unwrap();
     let [cert, key, ca] = pki::ensure_files(dir.path()).unwrap();
-    let node = Node::start(&[
+    let node = NodeProcess::spawn(&[
         "serve".to_owned(),
         format!("--store=sqlite:{}", dir.path().join("rooms.db").display()),
         format!("--socket={}", dir.path().display()),

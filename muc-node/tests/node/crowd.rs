@@ -16,7 +16,9 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_testkit::node::binary;
 
-use crate::common::{ALICE, BOB, ComponentSite, DEFAULT_TTL, HANDOVER_TTL, Node, SECRET, TIMEOUT, get, groupchat, run};
+use crate::common::{
+    ALICE, BOB, ComponentSite, DEFAULT_TTL, HANDOVER_TTL, NodeProcess, SECRET, TIMEOUT, get, groupchat, run,
+};
 
 /// The total number of shards (groups of rooms) that the nodes divide among themselves.
 const SHARDS: usize = 4096;
@@ -116,16 +118,16 @@ impl Drop for Crowd {
 impl Crowd {
     /// Starts the store, the mock server and a node named `first`, and joins Alice and Bob to each room. The nodes
     /// have the lease [`HANDOVER_TTL`].
-    pub async fn start(rooms: usize, first: &str) -> (Self, Node) {
+    pub async fn start(rooms: usize, first: &str) -> (Self, NodeProcess) {
         Self::launch(binary().unwrap(), HANDOVER_TTL, rooms, first).await
     }
 
     /// Like [`Self::start`], with a specific binary for the first node, and the default lease.
-    pub async fn start_with(binary: &'static str, rooms: usize, first: &str) -> (Self, Node) {
+    pub async fn start_with(binary: &'static str, rooms: usize, first: &str) -> (Self, NodeProcess) {
         Self::launch(binary, DEFAULT_TTL, rooms, first).await
     }
 
-    async fn launch(binary: &'static str, ttl: Duration, rooms: usize, first: &str) -> (Self, Node) {
+    async fn launch(binary: &'static str, ttl: Duration, rooms: usize, first: &str) -> (Self, NodeProcess) {
         let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap();
         let postgres = postgres.unwrap_or_else(|error| panic!("{error:#}"));
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
@@ -161,12 +163,12 @@ impl Crowd {
     }
 
     /// Starts another node.
-    pub fn serve(&self, name: &str) -> Node {
+    pub fn serve(&self, name: &str) -> NodeProcess {
         self.serve_with(binary().unwrap(), name)
     }
 
     /// Starts another node with a specific binary.
-    pub fn serve_with(&self, binary: &'static str, name: &str) -> Node {
+    pub fn serve_with(&self, binary: &'static str, name: &str) -> NodeProcess {
         serve(binary, &self.site, &self.url, self.ttl, name)
     }
 
@@ -205,13 +207,13 @@ impl Crowd {
     }
 
     /// Waits until all `nodes` are ready and one of them hosts all rooms (owns every shard). Returns that node's index.
-    pub async fn wait_for_owner(&self, nodes: &[Node]) -> usize {
+    pub async fn wait_for_owner(&self, nodes: &[NodeProcess]) -> usize {
         let deadline = Instant::now() + TIMEOUT;
         loop {
             let (mut owned, mut ready) = (Vec::new(), true);
             for node in nodes {
                 owned.push(owned_shards(node).await);
-                ready &= get(node.admin().await, "/ready").await.0 == 200;
+                ready &= get(node.wait_for_admin().await, "/ready").await.0 == 200;
             }
             if let Some(owner) = owned.iter().position(|owned| *owned == SHARDS)
                 && ready
@@ -219,7 +221,7 @@ impl Crowd {
             {
                 return owner;
             }
-            let logs = || nodes.iter().map(Node::log).collect::<Vec<_>>().join("\n---\n");
+            let logs = || nodes.iter().map(NodeProcess::log).collect::<Vec<_>>().join("\n---\n");
             assert!(Instant::now() < deadline, "no single owner, or a node is not ready: {owned:?}\n{}", logs());
             sleep(Duration::from_millis(50)).await;
         }
@@ -266,13 +268,13 @@ impl Crowd {
 }
 
 /// The number of shards that a node owns, according to its metrics.
-async fn owned_shards(node: &Node) -> usize {
-    let (_, metrics) = get(node.admin().await, "/metrics").await;
+async fn owned_shards(node: &NodeProcess) -> usize {
+    let (_, metrics) = get(node.wait_for_admin().await, "/metrics").await;
     let line = metrics.lines().find_map(|line| line.strip_prefix("warren_shards_owned "));
     line.expect("warren_shards_owned").trim().parse().unwrap()
 }
 
-fn serve(binary: &'static str, site: &ComponentSite, url: &str, ttl: Duration, name: &str) -> Node {
+fn serve(binary: &'static str, site: &ComponentSite, url: &str, ttl: Duration, name: &str) -> NodeProcess {
     let mut args = site.args();
     let store = args.iter().position(|arg| arg == "--store").unwrap();
     url.clone_into(&mut args[store + 1]);
@@ -283,7 +285,7 @@ fn serve(binary: &'static str, site: &ComponentSite, url: &str, ttl: Duration, n
         // For local debugging. `--log` goes before the subcommand.
         args.splice(0..0, ["--log".to_owned(), filter]);
     }
-    Node::start_with(binary, &args)
+    NodeProcess::spawn_with(binary, &args)
 }
 
 /// Runs the mock server, which accepts one component connection after another and sends Alice's messages over each.

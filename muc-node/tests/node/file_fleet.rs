@@ -7,9 +7,8 @@ use minidom::Element;
 use warren_faults::compact::TIMEOUT;
 use warren_testkit::direct::{DirectClient, files};
 use warren_testkit::peers::Proxy;
+use warren_testkit::site::{Fleet, HUB, SERVICE_FILE, manifest};
 use warren_xmpp::ns;
-
-use crate::site::{Fleet, HUB, SERVICE_FILE, manifest};
 
 const DOMAINS: [&str; 4] = ["hub.lit", "origin.lit", "hiding.lit", "ignoring.lit"];
 const MODERATION: [&str; 4] = ["Honour", "Honour", "Hide", "Ignore"];

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use warren_testkit::site::{Fleet, HUB, Site};
 
 use crate::common::{get, retry};
-use crate::site::{Fleet, HUB, Site};
 
 const SHIP: usize = 1;
 const VERSION: &str = env!("CARGO_PKG_VERSION");

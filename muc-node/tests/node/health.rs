@@ -6,13 +6,13 @@ use warren_testkit::acceptor::Acceptor;
 use warren_testkit::direct::{DirectConfig, files};
 use warren_testkit::peers::Port;
 
-use crate::common::{ComponentSite, Node, SECRET, TIMEOUT, get, manifest, retry, run};
+use crate::common::{ComponentSite, NodeProcess, SECRET, TIMEOUT, get, manifest, retry, run};
 
 /// Starts a node whose socket is `admin.sock` in the site's directory. `options` is appended to the store's URL.
-fn serve(site: &ComponentSite, options: &str) -> Node {
+fn serve(site: &ComponentSite, options: &str) -> NodeProcess {
     let with_options = |arg: String| if arg == site.store_url() { arg + options } else { arg };
     let socket = ["--socket".to_owned(), site.dir.path().join("admin.sock").display().to_string()];
-    Node::start(&site.args().into_iter().map(with_options).chain(socket).collect::<Vec<_>>())
+    NodeProcess::spawn(&site.args().into_iter().map(with_options).chain(socket).collect::<Vec<_>>())
 }
 
 /// Waits until the problems that `muc-node status` reports have exactly the reasons `expected`, and returns those
@@ -45,7 +45,7 @@ async fn locked_store_is_reported_and_logged_while_the_node_stays_ready() {
     shell.execute_batch("BEGIN IMMEDIATE").unwrap();
     let problems = await_problems(&site, &["StoreUnavailable"]).await;
     assert!(problems[0].message.contains("locked by another program"), "{problems:?}");
-    let admin = node.admin().await;
+    let admin = node.wait_for_admin().await;
     assert_eq!(get(admin, "/ready").await, (200, "ready\n".to_owned()));
     assert!(get(admin, "/metrics").await.1.contains("\nwarren_store_available 0\n"));
     node.wait_for_log("locked by another program").await;

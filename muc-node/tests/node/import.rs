@@ -11,7 +11,7 @@ use serde_json::Value;
 use warren_testkit::acceptor::Acceptor;
 use warren_testkit::peers::body_of;
 
-use crate::common::{ALICE, CommandOutput, ComponentSite, Node, SECRET, TIMEOUT, run};
+use crate::common::{ALICE, CommandOutput, ComponentSite, NodeProcess, SECRET, TIMEOUT, run};
 
 const DOMAIN: &str = "rooms.wonderland.lit";
 
@@ -74,7 +74,7 @@ fn count(rows: &[Value], field: &str, value: &str) -> usize {
 
 /// Starts and stops a node, so that the store holds the MucService.
 async fn serve_once(acceptor: &Acceptor, args: &[String]) {
-    let mut node = Node::start(args);
+    let mut node = NodeProcess::spawn(args);
     let link = acceptor.accept(TIMEOUT).await.unwrap();
     node.signal("TERM");
     drop(link);

@@ -1,5 +1,5 @@
-//! Tests of the `muc-node` process: startup, shutdown, recovery and command output. The module `site` has the
-//! fixture for sites and fleets. Tests of component mode use a mock XMPP server (`Acceptor`) and `common::ComponentSite`.
+//! Tests of the `muc-node` process: startup, shutdown, recovery and command output. Most use
+//! `warren_testkit::site`. Tests of component mode use a mock XMPP server (`Acceptor`) and `common::ComponentSite`.
 
 #![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
@@ -29,7 +29,6 @@ mod reordered_offers;
 mod restart;
 mod scheduled_backup;
 mod search;
-mod site;
 mod standby;
 mod start;
 mod stop;

@@ -19,9 +19,7 @@ use std::time::{Duration, Instant};
 
 use warren_testkit::direct::Connector;
 use warren_testkit::peers::Port;
-
-use crate::common::retry;
-use crate::site::{Fleet, SERVICE_FILE, Site, manifest};
+use warren_testkit::site::{Fleet, SERVICE_FILE, Site, manifest};
 
 const USED: &str = "its pairing code has already been used";
 
@@ -30,58 +28,6 @@ async fn two_sites() -> [Site; 2] {
     let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
     fleet.start().await;
     fleet.sites
-}
-
-/// The single steps of a pairing.
-impl Site {
-    /// The command line that invites a site to the room `ops`.
-    fn invitation(&self, args: &str) -> String {
-        format!("peer invite {args} --rooms ops --address {}", self.ports.s2s.addr())
-    }
-
-    async fn invite(&self, args: &str) -> String {
-        self.ok(&self.invitation(args)).await
-    }
-
-    /// Joins the hub, and waits until the room is shared.
-    async fn join(&self, args: &str) {
-        self.ok(&format!("peer join {args}")).await;
-        self.wait_until_shared().await;
-    }
-
-    /// Rotates the site key, and returns the new pin.
-    async fn rotate_key(&self) -> String {
-        self.ok("peer rotate-key").await.split([' ', '.']).find(|word| word.len() == 64).unwrap().to_owned()
-    }
-
-    /// Waits until the running node has stored this many of the hub's statements.
-    async fn wait_for_statements(&self, count: u64) {
-        retry(async || {
-            let log = self.node().log();
-            let lines = log.lines().filter(|line| line.contains("stored statements about pairings"));
-            let counts = lines.filter_map(|line| {
-                line.split_once("count")?
-                    .1
-                    .split(|c: char| !c.is_ascii_digit())
-                    .find_map(|word| word.parse::<u64>().ok())
-            });
-            anyhow::ensure!(counts.sum::<u64>() >= count, "{} lacks statements", self.domain);
-            Ok(())
-        })
-        .await;
-    }
-
-    /// Deletes a manifest file and reloads. Returns its content.
-    async fn remove(&self, file: &str) -> String {
-        let text = self.read(file);
-        std::fs::remove_file(self.path("manifests").join(file)).unwrap();
-        self.ok("reload").await;
-        text
-    }
-
-    fn file_count(&self) -> usize {
-        std::fs::read_dir(self.path("manifests")).unwrap().count()
-    }
 }
 
 /// Declares a peer that is not paired. `more` holds further fields of its spec.

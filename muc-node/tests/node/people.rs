@@ -10,9 +10,9 @@ use warren_store::Options;
 use warren_store::accounts::{AccountKind, AccountRow, AccountStore};
 use warren_testkit::direct::DirectClient;
 use warren_testkit::peers::Proxy;
+use warren_testkit::site::{Fleet, HUB, SERVICE_FILE, Site};
 
 use crate::common::retry;
-use crate::site::{Fleet, HUB, SERVICE_FILE, Site};
 
 const SHIP: usize = 1;
 const TUG: usize = 2;
@@ -226,7 +226,7 @@ mod system {
         let hub = &mut fleet.sites[HUB];
         let spec =
             "domain: rooms.relay.lit, vouch: {domains: ['*.ships.example']}, sharesPeople: true, suspended: true";
-        hub.write("relay.yaml", &crate::site::manifest("FederationPeer", "relay", spec));
+        hub.write("relay.yaml", &warren_testkit::site::manifest("FederationPeer", "relay", spec));
         hub.start().await;
         hub.stop().await;
         AccountStore::sqlite(hub.path("rooms.db"), Options::default())

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use warren_testkit::acceptor::{Acceptor, Link};
 
 use crate::common::{
-    ALICE, BOB, ComponentSite, Node, ROOM, SECRET, TIMEOUT, groupchat, manifest, read_to_stream_close,
+    ALICE, BOB, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT, groupchat, manifest, read_to_stream_close,
 };
 
 const GARDEN: &str = "garden@rooms.wonderland.lit";
@@ -26,7 +26,7 @@ struct Traffic(usize);
 
 impl Traffic {
     /// Sends SIGHUP, then keeps sending messages until the node logs `text` one more time.
-    async fn reload(&mut self, link: &Link, node: &Node, text: &str) {
+    async fn reload(&mut self, link: &Link, node: &NodeProcess, text: &str) {
         let occurrences = || node.log().matches(text).count();
         let (before, deadline) = (occurrences(), Instant::now() + TIMEOUT);
         node.signal("HUP");
@@ -161,7 +161,7 @@ async fn sighup_without_manifests_is_ignored() {
     assert!(first.wait_for_exit().await.success());
     let args =
         ["serve", "--store", &site.store_url(), "--admin", "off", "--control", "127.0.0.1:0", "--control-plaintext"];
-    let mut node = Node::start(&args.map(str::to_owned));
+    let mut node = NodeProcess::spawn(&args.map(str::to_owned));
     node.wait_for_signal_handler().await;
     // The signal may arrive during or after startup.
     node.signal("HUP");

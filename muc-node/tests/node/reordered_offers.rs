@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_xmpp::ns;
 
-use crate::common::{ComponentSite, Node, SECRET, TIMEOUT, groupchat};
+use crate::common::{ComponentSite, NodeProcess, SECRET, TIMEOUT, groupchat};
 
 const OWNER: &str = "alice@a.lit/phone";
 const INVITEE: &str = "bob@b.lit/laptop";
@@ -20,7 +20,7 @@ struct Network {
     withheld: Vec<String>,
     /// The stanzas that have been delivered to users and rooms since the last expectation.
     delivered: Vec<String>,
-    _nodes: Vec<(Node, ComponentSite)>,
+    _nodes: Vec<(NodeProcess, ComponentSite)>,
 }
 
 impl Network {

@@ -5,9 +5,9 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use tokio::process::Command;
+use warren_testkit::site::{SERVICE_FILE, Site};
 
 use crate::common::{CommandOutput, eventually, get, output_of};
-use crate::site::{SERVICE_FILE, Site};
 
 /// One of them is from a time when the clock was wrong.
 const EARLIER_FILES: [&str; 3] = ["warren-20200101T030000Z.db", "warren-29990101T030000Z.dump", "warren-manual.db"];

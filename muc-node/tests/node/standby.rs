@@ -6,10 +6,10 @@ use std::ops::Range;
 use anyhow::{Context, Result};
 use minidom::Element;
 use warren_testkit::direct::DirectClient;
+use warren_testkit::site::{Fleet, HUB};
 use warren_xmpp::ns;
 
 use crate::common::{eventually, get};
-use crate::site::{Fleet, HUB};
 
 const DOMAINS: [&str; 3] = ["hub.lit", "standby.lit", "ship.lit"];
 const UPLINKS: [&str; 3] = [
@@ -187,7 +187,7 @@ mod system {
     use warren_model::query::MAX_FOREIGN_IDS;
 
     use super::*;
-    use crate::site::SERVICE_FILE;
+    use warren_testkit::site::SERVICE_FILE;
 
     /// Reads up to the message `last`, and returns the number of numbered messages.
     async fn count_until(user: &mut DirectClient, last: &str) -> Result<usize> {

@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 use tokio::time::sleep;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT, eventually, get, groupchat, run};
+use crate::common::{ALICE, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT, eventually, get, groupchat, run};
 
 /// Creates a site whose store holds one message, so that tests can detect data loss.
 async fn site_with_message() -> (Acceptor, ComponentSite) {
@@ -32,7 +32,7 @@ async fn assert_message_is_stored(site: &ComponentSite) {
 }
 
 /// Asserts that the node exits with 1, without a panic, and that its final error contains every `expected` text.
-async fn assert_start_fails(mut node: Node, expected: &[&str]) {
+async fn assert_start_fails(mut node: NodeProcess, expected: &[&str]) {
     assert_eq!(node.wait_for_exit().await.code(), Some(1), "{}", node.log());
     let log = node.log();
     let last = &log[log.rfind("muc-node: ").unwrap_or_else(|| panic!("no error message:\n{log}"))..];
@@ -105,7 +105,7 @@ async fn full_store_fails_the_start_and_keeps_its_data() {
     args[store] = format!("{}?max_page_count={pages}", site.store_url());
     // Startup itself writes little, so declare enough rooms to need new pages.
     site.declare_rooms(200, &format!("  description: {}\n", "x".repeat(900)));
-    assert_start_fails(Node::start(&args), &["full"]).await;
+    assert_start_fails(NodeProcess::spawn(&args), &["full"]).await;
     assert_message_is_stored(&site).await;
     // Without the cap, the node starts.
     let node = site.serve();
@@ -129,7 +129,7 @@ async fn missing_store_directory_is_reported() {
     let site = ComponentSite::for_acceptor(&acceptor);
     let mut args = site.args();
     args[4] = format!("sqlite:{}/none/rooms.db", site.dir.path().display());
-    assert_start_fails(Node::start(&args), &["cannot be opened", "check that its directory exists"]).await;
+    assert_start_fails(NodeProcess::spawn(&args), &["cannot be opened", "check that its directory exists"]).await;
 }
 
 #[tokio::test]
@@ -139,7 +139,7 @@ async fn admin_port_in_use_is_reported() {
     let addr = taken.local_addr().unwrap().to_string();
     let mut args = site.args();
     *args.last_mut().unwrap() = addr.clone();
-    assert_start_fails(Node::start(&args), &[&addr, "--admin"]).await;
+    assert_start_fails(NodeProcess::spawn(&args), &[&addr, "--admin"]).await;
     assert_message_is_stored(&site).await;
 }
 
@@ -183,7 +183,7 @@ async fn node_without_manifests_serves_the_stored_configuration() {
     let (acceptor, site) = site_with_message().await;
     let args: Vec<_> =
         ["serve", "--store", &site.store_url(), "--admin", "off"].into_iter().map(str::to_owned).collect();
-    let node = Node::start(&args);
+    let node = NodeProcess::spawn(&args);
     assert_eq!(acceptor.accept(TIMEOUT).await.unwrap().domain(), "rooms.wonderland.lit");
     node.kill().await;
     let empty = tempfile::tempdir().unwrap();
@@ -210,7 +210,7 @@ async fn readiness_follows_the_link() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
     let node = site.serve();
-    let admin = node.admin().await;
+    let admin = node.wait_for_admin().await;
     assert_eq!(get(admin, "/live").await.0, 200);
     let (status, missing) = get(admin, "/ready").await;
     assert!(status == 503 && missing.contains("link:"), "{status} {missing}");

@@ -71,7 +71,7 @@ async fn measure_failover() -> Result<Bound> {
         sleep(SILENCE_AFTER_LOSS).await;
         company.talk_in_every_room(&[WEST, NORTH]).await?;
         seconds.push(lost_at.elapsed().as_secs_f64());
-        company.sites[EAST].start().await?;
+        company.rebuild(EAST).await?;
     }
     Ok(Bound {
         label: "seconds from a site's loss until the others talk",
@@ -90,16 +90,21 @@ async fn measure_return(messages: usize) -> Result<Bound> {
         sleep(SETTLE_TIME).await;
         company.lose(lost).await?;
         sleep(SETTLE_TIME).await;
-        let site = &mut company.sites[lost];
         let started = Instant::now();
-        site.start().await?;
-        while !site.has_messages(messages)? {
-            ensure!(started.elapsed() < RETURN_TIMEOUT, "{} still lacks messages\n{}", site.name, site.log());
+        company.rebuild(lost).await?;
+        let site = &company.sites[lost];
+        while !site::has_messages(site, messages)? {
+            ensure!(
+                started.elapsed() < RETURN_TIMEOUT,
+                "{} still lacks messages\n{}",
+                site.name(),
+                site.node().report()
+            );
             sleep(STORE_POLL_INTERVAL).await;
         }
         seconds.push(started.elapsed().as_secs_f64());
-        runs.push(format!("{} {:.1?}", site.name, started.elapsed()));
-        site.check_archive(messages).await?;
+        runs.push(format!("{} {:.1?}", site.name(), started.elapsed()));
+        site::check_archive(site, messages).await?;
     }
     Ok(Bound {
         label: "seconds until an empty site has all messages",

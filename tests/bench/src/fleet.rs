@@ -9,12 +9,13 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use futures::{StreamExt, TryStreamExt, stream};
 use tokio::time::{Instant, interval, sleep};
-use warren_testkit::peers::{Dns, Mode, Proxy};
+use warren_testkit::peers::{Mode, Proxy};
+use warren_testkit::site::Site;
 
 use crate::time::{CpuSnapshot, peak_memory_kib};
 use crate::{Bound, Limit};
-use site::{Site, USERS, VISITOR};
-use user::message_number;
+use site::{USERS, VISITOR, join_users, wait_for_people};
+use user::{User, stored_numbers};
 
 const DEFAULT_SHIPS: u32 = 100;
 /// The size of the fleet with which the hub's cost is compared.
@@ -32,6 +33,7 @@ const TIMEOUT: Duration = Duration::from_mins(3);
 
 struct Ship {
     site: Site,
+    users: Vec<User>,
     /// Carries the ship's only connection.
     link: Proxy,
 }
@@ -45,9 +47,8 @@ impl Ship {
 
 struct Fleet {
     hub: Site,
+    hub_users: Vec<User>,
     ships: Vec<Ship>,
-    /// Has no records, because paired sites need none.
-    dns: Dns,
 }
 
 /// What the hub has used during [`Fleet::talk`].
@@ -99,13 +100,16 @@ impl Fleet {
     /// Returns when the users of all sites are in all rooms.
     async fn start(ships: u32) -> Result<Self> {
         let started = Instant::now();
-        let dns = Dns::start().await?;
-        let mut fleet = Self { hub: Site::start("hq", &ROOMS, dns.addr()).await?, ships: Vec::new(), dns };
+        let mut fleet = Self { hub: site::start("hq", &ROOMS).await, hub_users: Vec::new(), ships: Vec::new() };
         let pair = async |number| fleet.pair(&format!("ship{number}"), &ROOMS).await;
         fleet.ships = stream::iter(1..=ships).map(pair).buffered(CONCURRENT_STARTS).try_collect().await?;
-        let joins = stream::iter(fleet.sites_mut()).map(|site| site.join_users(&ROOMS));
+        let joins = stream::iter(&mut fleet.ships).map(async |ship| {
+            ship.users = join_users(&ship.site, &ROOMS).await?;
+            anyhow::Ok(())
+        });
         joins.buffer_unordered(CONCURRENT_STARTS).try_collect::<()>().await?;
-        fleet.hub.wait_for_people(&ROOMS, fleet.people()).await?;
+        fleet.hub_users = join_users(&fleet.hub, &ROOMS).await?;
+        wait_for_people(&fleet.hub, &ROOMS, fleet.people()).await?;
         println!("{ships} ships are paired and {} people have joined after {:.0?}", fleet.people(), started.elapsed());
         Ok(fleet)
     }
@@ -114,28 +118,21 @@ impl Fleet {
         (self.ships.len() + 1) * USERS.len()
     }
 
-    fn sites_mut(&mut self) -> impl Iterator<Item = &mut Site> {
-        self.ships.iter_mut().map(|ship| &mut ship.site).chain([&mut self.hub])
-    }
-
     /// Starts a site and pairs it, with one command on each side.
     async fn pair(&self, name: &str, rooms: &[&str]) -> Result<Ship> {
-        let site = Site::start(name, &[], self.dns.addr()).await?;
-        let link = Proxy::start(self.hub.s2s_addr())?;
-        let address = format!("--address={}", link.addr());
-        let rooms = format!("--rooms={}", rooms.join(","));
-        let code = self.hub.command(&["peer", "invite", &site.domain(), &address, &rooms, "--profile=slow"]).await?;
-        site.command(&["peer", "join", code.trim()]).await?;
-        Ok(Ship { site, link })
+        let site = site::start(name, &[]).await;
+        let link = Proxy::start(self.hub.ports.s2s.addr())?;
+        self.hub.pair(&site, link.addr(), &format!("--rooms={} --profile=slow", rooms.join(","))).await;
+        Ok(Ship { site, users: Vec::new(), link })
     }
 
     /// Counts the bytes of a further ship, which shares one room. That room must have no messages yet.
     async fn measure_link(&self, visits: u32) -> Result<Vec<Bound>> {
         let rooms = &ROOMS[..1];
         let mut probe = self.pair("probe", rooms).await?;
-        probe.site.join_users(rooms).await?;
+        probe.users = join_users(&probe.site, rooms).await?;
         for site in [&self.hub, &probe.site] {
-            site.wait_for_people(rooms, self.people() + USERS.len()).await?;
+            wait_for_people(site, rooms, self.people() + USERS.len()).await?;
         }
         let cold_start = probe.link_bytes()?;
 
@@ -144,12 +141,12 @@ impl Fleet {
         ticks.tick().await;
         for (_, Ship { site, .. }) in (0..visits).zip(&self.ships) {
             let mut visitor = site.login(VISITOR).await?;
-            visitor.join(&site.room(rooms[0]), &format!("{VISITOR} {}", site.name)).await?;
+            visitor.join(&site.room(rooms[0]), &format!("{VISITOR} {}", site.name())).await?;
             ticks.tick().await;
             visitor.close().await?;
         }
         let visit_bytes = probe.link_bytes()? - cold_start;
-        self.hub.command(&["peer", "revoke", &probe.site.domain(), "--yes"]).await?;
+        self.hub.ok(&format!("peer revoke {} --yes", probe.site.domain)).await;
         Ok(vec![
             Bound {
                 label: "bytes from a cold start until a ship can talk",
@@ -171,7 +168,7 @@ impl Fleet {
     async fn talk(&mut self) -> Result<Cost> {
         let started = Instant::now();
         let mut cost = Cost { ships: self.ships.len().try_into()?, cpu: Duration::ZERO, peak_kib: 0 };
-        let mut before = CpuSnapshot::of(&[self.hub.pid()?])?;
+        let mut before = CpuSnapshot::of(&[self.hub.node().pid()])?;
         for round in 0..ROUNDS {
             for (index, ship) in self.ships.iter().enumerate() {
                 ship.link.set(if index % ROUNDS == round { Mode::Refuse } else { Mode::Pass });
@@ -184,16 +181,17 @@ impl Fleet {
             if round == ROUND_BEFORE_KILL {
                 self.add_hub_cost(&mut cost, &before)?;
                 before = CpuSnapshot::of(&[])?;
-                self.hub.kill_and_restart().await?;
-                self.hub.join_users(&ROOMS).await?;
+                self.hub.kill().await;
+                self.hub.start().await;
+                self.hub_users = join_users(&self.hub, &ROOMS).await?;
             }
         }
         self.ships.iter().for_each(|ship| ship.link.heal());
-        for Ship { site, .. } in &self.ships {
-            let has_all = async || Ok(site.users.iter().all(|user| user.received().len() >= MESSAGES));
-            wait_until(&format!("the users of {} have all messages", site.name), has_all)
+        for Ship { site, users, .. } in &self.ships {
+            let has_all = async || Ok(users.iter().all(|user| user.received().len() >= MESSAGES));
+            wait_until(&format!("the users of {} have all messages", site.name()), has_all)
                 .await
-                .with_context(|| site.node.report() + &self.hub.node.report())?;
+                .with_context(|| site.node().report() + &self.hub.node().report())?;
         }
         self.add_hub_cost(&mut cost, &before)?;
         let elapsed = started.elapsed();
@@ -205,12 +203,12 @@ impl Fleet {
     /// Sends a message. Sites, users and rooms take turns.
     async fn say(&self, number: usize) -> Result<()> {
         let sites = self.ships.len() + 1;
-        let is_hub = number % sites == self.ships.len();
-        let site = if is_hub { &self.hub } else { &self.ships[number % sites].site };
+        let ship = self.ships.get(number % sites);
+        let (site, users) = ship.map_or((&self.hub, &self.hub_users), |ship| (&ship.site, &ship.users));
         let room = site.room(ROOMS[number % ROOMS.len()]);
-        let user = &site.users[number / sites % USERS.len()];
+        let user = &users[number / sites % USERS.len()];
         user.say(&room, number)?;
-        if is_hub {
+        if ship.is_none() {
             // The kill may rightly lose a message that the hub has not confirmed to its author.
             wait_until("the hub has confirmed a message", async || Ok(user.received().contains(&number))).await?;
         }
@@ -218,7 +216,7 @@ impl Fleet {
     }
 
     fn add_hub_cost(&self, cost: &mut Cost, before: &CpuSnapshot) -> Result<()> {
-        let pid = self.hub.pid()?;
+        let pid = self.hub.node().pid();
         cost.cpu += before.until(&CpuSnapshot::of(&[pid])?);
         cost.peak_kib = cost.peak_kib.max(peak_memory_kib(pid)?);
         Ok(())
@@ -226,21 +224,18 @@ impl Fleet {
 
     /// Checks the store of every site, and what the ships' users have received. The kill disconnects the hub's users.
     async fn check_exactly_once(&self) -> Result<()> {
-        let ships = || self.ships.iter().map(|ship| &ship.site);
-        for site in ships().chain([&self.hub]) {
+        for site in self.ships.iter().map(|ship| &ship.site).chain([&self.hub]) {
             for (index, room) in ROOMS.into_iter().enumerate() {
-                let texts = site.stored_texts(room).await?;
-                let mut numbers: Vec<_> = texts.iter().filter_map(|text| message_number(text)).collect();
-                numbers.sort_unstable();
+                let numbers = stored_numbers(site, &site.room(room)).await?;
                 let expected = (index..MESSAGES).step_by(ROOMS.len());
                 ensure!(numbers.iter().copied().eq(expected), "{} has stored {numbers:?}", site.room(room));
             }
         }
-        for site in ships() {
-            for user in &site.users {
+        for Ship { site, users, .. } in &self.ships {
+            for user in users {
                 let mut numbers = user.received().clone();
                 numbers.sort_unstable();
-                ensure!(numbers.iter().copied().eq(0..MESSAGES), "a user of {} has received {numbers:?}", site.name);
+                ensure!(numbers.iter().copied().eq(0..MESSAGES), "a user of {} has received {numbers:?}", site.name());
             }
         }
         Ok(())

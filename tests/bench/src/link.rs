@@ -23,7 +23,6 @@ use anyhow::{Context, Result, anyhow};
 use warren_test_netns::{Shape, ShapedLink, Traffic};
 
 use self::paired::{HUB, SHIP, Setup};
-pub use self::sites::{ADMIN_PORT, serve_on};
 use self::sites::{Profile, Sites};
 use self::users::Text;
 use crate::{Bound, Limit};

@@ -273,12 +273,12 @@ pub fn bounds() -> Result<Vec<Bound>> {
 async fn measure(node: &mut DirectNode, connector: socket::Connector, people: u32) -> Result<Figures> {
     let browsers = Browsers::connect(people, connector.clone(), Visit::First).await?;
     let first_visit_bytes = browsers.max_bytes();
-    let first_peak_kib = peak_memory_kib(node.pid().context("the node has exited")?)?;
+    let first_peak_kib = peak_memory_kib(node.pid())?;
     node.stop().await?;
     drop(browsers);
 
     node.start_again().await?;
-    let pid = node.pid().context("the node has exited")?;
+    let pid = node.pid();
     let started = CpuSnapshot::of(&[pid])?;
     let browsers = Browsers::connect(people, connector, Visit::Return).await?;
     let return_time = browsers.office.epoch.elapsed();

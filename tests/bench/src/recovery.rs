@@ -5,10 +5,8 @@ mod audit;
 mod chat;
 mod fleet;
 mod idle;
-mod site;
 mod uplink;
 
-use std::path::Path;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -35,23 +33,18 @@ const SETTLE_TIME: Duration = Duration::from_secs(20);
 pub fn bounds() -> Result<Vec<Bound>> {
     let parse = |text: String| text.parse().ok().filter(|ships| (4..=200).contains(ships));
     let ships = std::env::var("SHIPS").map_or(Some(DEFAULT_SHIPS), parse).context("SHIPS must be from 4 to 200")?;
-    let dir = tempfile::Builder::new().prefix("warren-recovery-").tempdir()?;
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let result = runtime.block_on(measure(dir.path(), ships));
-    if !result.as_ref().is_ok_and(|bounds| bounds.iter().all(Bound::holds)) {
-        println!("each site's manifests, store, log and status are in {}", dir.keep().display());
-    }
-    result
+    tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?.block_on(measure(ships))
 }
 
-async fn measure(dir: &Path, ships: u8) -> Result<Vec<Bound>> {
-    let idle_fleet = Fleet::start(&dir.join("idle"), 2).await?;
-    let mut fleet = Fleet::start(dir, ships).await?;
-    let bounds = futures::try_join!(lose_hub(&mut fleet), idle::bounds(&idle_fleet));
-    fleet.save_status().await?;
-    let (mut bounds, idle) = bounds?;
-    bounds.extend(idle);
-    Ok(bounds)
+async fn measure(ships: u8) -> Result<Vec<Bound>> {
+    let idle_fleet = Fleet::start(2).await?;
+    let mut fleet = Fleet::start(ships).await?;
+    let result = futures::try_join!(lose_hub(&mut fleet), idle::bounds(&idle_fleet));
+    let result = result.map(|(bounds, idle)| bounds.into_iter().chain(idle).collect::<Vec<_>>());
+    if !result.as_ref().is_ok_and(|bounds| bounds.iter().all(Bound::holds)) {
+        fleet.keep_evidence().await?;
+    }
+    result
 }
 
 async fn lose_hub(fleet: &mut Fleet) -> Result<Vec<Bound>> {
@@ -61,7 +54,6 @@ async fn lose_hub(fleet: &mut Fleet) -> Result<Vec<Bound>> {
     chat.talk_privately()?;
     chat.talk_for(STEADY_TIME).await?;
     wait_for_delivery(fleet, &mut chat).await.context("before the loss")?;
-    let commands = fleet.commands_on_ships();
 
     let lost_at = destroy_hub(fleet, &mut chat).await?;
     let mut bounds = measure_failover(fleet, &mut chat, lost_at).await?;
@@ -78,12 +70,6 @@ async fn lose_hub(fleet: &mut Fleet) -> Result<Vec<Bound>> {
     // The audit names what is missing, which also helps if the recovery has not finished.
     bounds.extend(audit::bounds(fleet, &chat).await?);
     bounds.extend(recovery?);
-    bounds.push(Bound {
-        label: "commands on the ships",
-        ratio: (fleet.commands_on_ships() - commands).into(),
-        limit: Limit::AtMost(0.0),
-        figures: "since the loss".to_owned(),
-    });
     Ok(bounds)
 }
 
@@ -104,7 +90,7 @@ async fn wait_for_delivery(fleet: &Fleet, chat: &mut Chat) -> Result<()> {
         Ok(fleet.ships().find_map(|ship| {
             let lacks = |number: &usize| chat.messages[*number].room < ROOMS.len() && !chat.has_received(ship, *number);
             let number = (0..count).find(lacks)?;
-            Some(format!("the user of {} lacks {}", fleet.sites[ship].name, chat.describe(fleet, number)))
+            Some(format!("the user of {} lacks {}", fleet.sites[ship].name(), chat.describe(fleet, number)))
         }))
     })
     .await?;
@@ -129,7 +115,7 @@ async fn destroy_hub(fleet: &mut Fleet, chat: &mut Chat) -> Result<Instant> {
         fleet.standby_link.set(Mode::BlackHole);
     }
     let lost_at = Instant::now();
-    fleet.destroy_hub().await?;
+    fleet.destroy_hub().await;
     chat.disconnect(HUB);
     fleet.announce(&format!("the hub is lost, after {} messages", chat.messages.len()));
     Ok(lost_at)
@@ -151,7 +137,7 @@ async fn measure_failover(fleet: &Fleet, chat: &mut Chat, lost_at: Instant) -> R
     talk_until(chat, async |chat| {
         let back = waiting.extract_if(.., |ship| talks(chat, *ship));
         times.extend(back.map(|ship| (fleet.uplink(ship).profile, lost_at.elapsed())));
-        let names: Vec<_> = waiting.iter().map(|ship| fleet.sites[*ship].name.as_str()).collect();
+        let names: Vec<_> = waiting.iter().map(|ship| fleet.sites[*ship].name()).collect();
         Ok((!names.is_empty()).then(|| format!("these ships do not talk through the standby: {}", names.join(", "))))
     })
     .await?;
@@ -187,7 +173,7 @@ async fn measure_recovery(fleet: &mut Fleet, chat: &mut Chat) -> Result<[Bound; 
     talk_until(chat, async |_| fleet.unfinished_recovery().await).await?;
     let elapsed = started.elapsed();
     fleet.announce("the recovery is complete");
-    talk_until(chat, async |_| fleet.unjoined_rooms().await).await?;
+    talk_until(chat, async |_| Ok(fleet.unjoined_rooms().await)).await?;
     let returned = started.elapsed();
     fleet.announce("all ships are back at the hub");
     chat.talk_for(SETTLE_TIME).await?;

@@ -1,4 +1,4 @@
-//! Shared test support: the scenario runner, real XMPP servers on loopback, test clients and fault-injecting proxies.
+//! Shared test support: sites as processes and in memory, the scenario runner, real XMPP servers, clients and proxies.
 
 pub mod acceptor;
 pub mod direct;
@@ -9,7 +9,9 @@ pub mod memory;
 pub mod node;
 pub mod peers;
 pub mod pki;
+pub mod poll;
 pub mod push;
 pub mod real;
 pub mod rng;
+pub mod site;
 pub mod story;

@@ -21,6 +21,7 @@ use tokio::{
 
 use warren_test_netns::Host;
 
+pub mod command;
 mod config;
 mod process;
 

@@ -10,11 +10,11 @@ use warren_testkit::acceptor::{Acceptor, Link};
 use super::world::{assert_contains, bare};
 use crate::api::client::{call, connect, error, records, send};
 use crate::commands::erase::{LEFTOVER_ROOMS, populate};
-use crate::common::{ALICE, BOB, ComponentSite, Node, ROOM, SECRET, TIMEOUT, groupchat, run};
+use crate::common::{ALICE, BOB, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT, groupchat, run};
 
 const ATTIC: &str = "attic@rooms.wonderland.lit";
 
-async fn start(site: &ComponentSite, acceptor: &Acceptor) -> (Node, Link, Client) {
+async fn start(site: &ComponentSite, acceptor: &Acceptor) -> (NodeProcess, Link, Client) {
     let node = site.serve();
     let link = acceptor.accept(TIMEOUT).await.unwrap();
     let api = connect(&node).await;
@@ -196,7 +196,7 @@ mod system {
             let store = args.iter().position(|arg| arg == "--store").unwrap();
             args[store + 1].clone_from(&url);
             args.extend(["--name", name, "--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
-            Node::start(&args)
+            NodeProcess::spawn(&args)
         };
         let active = serve("active");
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();

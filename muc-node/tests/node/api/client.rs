@@ -11,7 +11,7 @@ use warren_admin::grpc::Client;
 use warren_admin::{Error, Replies, Reply, Request, Room, Service, Status};
 use warren_testkit::acceptor::Link;
 
-use crate::common::{ALICE, Node, TIMEOUT, groupchat};
+use crate::common::{ALICE, NodeProcess, TIMEOUT, groupchat};
 
 /// Longer than the 30 s for which a node retries a call while the room has no available owner.
 const CALL_TIMEOUT: Duration = Duration::from_mins(1);
@@ -31,12 +31,12 @@ pub async fn send(link: &mut Link, room: &str, body: &str) {
     link.expect(body, TIMEOUT, |stanza| stanza.attr("id") == Some(body)).await.unwrap();
 }
 
-pub async fn socket_path(node: &Node) -> PathBuf {
+pub async fn socket_path(node: &NodeProcess) -> PathBuf {
     let line: Value = serde_json::from_str(&node.wait_for_log("the administration socket is up").await).unwrap();
     line["path"].as_str().unwrap().into()
 }
 
-pub async fn connect(node: &Node) -> Client {
+pub async fn connect(node: &NodeProcess) -> Client {
     Client::unix(socket_path(node).await)
 }
 
@@ -96,7 +96,7 @@ pub async fn next_body(replies: &mut Replies) -> String {
 }
 
 /// Waits for the audit line of a command with the given result.
-pub async fn audit_line(node: &Node, command: &str, result: &str) -> Value {
+pub async fn audit_line(node: &NodeProcess, command: &str, result: &str) -> Value {
     let deadline = Instant::now() + TIMEOUT;
     loop {
         let log = node.log();

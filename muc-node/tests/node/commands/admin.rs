@@ -9,14 +9,14 @@ use tokio::time::timeout;
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_testkit::node::binary;
 
-use crate::common::{ALICE, BOB, CommandOutput, ComponentSite, Node, ROOM, SECRET, TIMEOUT, groupchat, run};
+use crate::common::{ALICE, BOB, CommandOutput, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT, groupchat, run};
 
 const BOB_BARE: &str = "bob@wonderland.lit";
 
 /// A running node in whose room Bob has sent one message.
 struct Service {
     site: ComponentSite,
-    node: Node,
+    node: NodeProcess,
     link: Link,
     socket: String,
 }
@@ -26,7 +26,7 @@ impl Service {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let site = ComponentSite::for_acceptor(&acceptor);
         let socket = site.dir.path().join("admin.sock").display().to_string();
-        let node = Node::start(&[site.args(), vec!["--socket".to_owned(), socket.clone()]].concat());
+        let node = NodeProcess::spawn(&[site.args(), vec!["--socket".to_owned(), socket.clone()]].concat());
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
         link.join(BOB, &format!("{ROOM}/Bob"), TIMEOUT).await.unwrap();

@@ -140,7 +140,7 @@ async fn retention_is_announced_before_writing_and_logged_and_counted_afterwards
     link.join(BOB, &format!("{ROOM}/Bob"), TIMEOUT).await.unwrap();
     let event: Value = serde_json::from_str(&node.wait_for_log("retention deleted").await).unwrap();
     assert_eq!((&event["room"], &event["messages"]), (&ROOM.into(), &40.into()), "{event}");
-    let (admin, deadline) = (node.admin().await, Instant::now() + TIMEOUT);
+    let (admin, deadline) = (node.wait_for_admin().await, Instant::now() + TIMEOUT);
     while !get(admin, "/metrics").await.1.contains("warren_retention_deleted_messages_total 40\n") {
         assert!(Instant::now() < deadline, "the deletion is not counted");
         tokio::time::sleep(Duration::from_millis(50)).await;

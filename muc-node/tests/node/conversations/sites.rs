@@ -4,10 +4,10 @@ mod invitations;
 
 use anyhow::Result;
 use warren_testkit::direct::DirectClient;
+use warren_testkit::site::{Fleet, HUB};
 
 use super::{assert_excluded, bookmarks, condition, count_messages, next_error};
 use crate::accounts::expect_text;
-use crate::site::{Fleet, HUB};
 
 /// The user domains of the hub and the ships. Every site has the same account names.
 const DOMAINS: [&str; 4] = ["hub.lit", "a.lit", "b.lit", "c.lit"];

@@ -7,10 +7,10 @@ use anyhow::ensure;
 use serde_json::Value;
 use warren_testkit::direct::{files, read_archive};
 use warren_testkit::peers::{Ca, Mode, Port, Proxy};
+use warren_testkit::site::{Fleet, SERVICE_FILE, Site, manifest};
 
 use super::user::{User, assert_no_gap, label};
 use crate::common::{LONG_TIMEOUT, retry};
-use crate::site::{Fleet, SERVICE_FILE, Site, manifest};
 
 pub const EAST: usize = 0;
 pub const WEST: usize = 1;
@@ -37,11 +37,7 @@ pub fn others(site: usize) -> [usize; 2] {
 
 /// Gives the site a certificate of `ca` from its next start.
 pub fn certify(site: &mut Site, ca: &Ca) {
-    let pem = ca.issue(&[&format!("rooms.{}", site.domain)]).unwrap();
-    site.flags.retain(|flag| !flag.starts_with("--s2s-"));
-    for (flag, extension) in [("cert", "crt"), ("key", "key")] {
-        site.flags.push(format!("--s2s-{flag}={}", pem.with_extension(extension).display()));
-    }
+    site.use_certificate(&ca.issue(&[&format!("rooms.{}", site.domain)]).unwrap());
 }
 
 fn host(site: &Site) -> String {

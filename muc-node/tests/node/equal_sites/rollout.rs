@@ -1,7 +1,8 @@
 //! Each cluster applies a change at its own time.
 
+use warren_testkit::site::Site;
+
 use super::company::{ALL, Company, EAST, NORTH, ROOM, ROOM_FILE, WEST, expect_clean_status, expect_stored, stored};
-use crate::site::Site;
 
 fn delete_room(site: &Site) {
     std::fs::remove_file(site.path("manifests").join(ROOM_FILE)).unwrap();

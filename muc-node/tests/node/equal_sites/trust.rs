@@ -1,9 +1,9 @@
 //! Only the same tenant's room, on a site with a certificate from the listed CA, takes part.
 
 use warren_testkit::peers::Ca;
+use warren_testkit::site::{SERVICE_FILE, manifest};
 
 use super::company::{ALL, Company, EAST, NORTH, ROOM_FILE, WEST, certify, expect_stored, others};
-use crate::site::{SERVICE_FILE, manifest};
 
 /// Starts all sites, and lets `outsider` write apart from the others.
 async fn talk_apart(company: &mut Company, outsider: usize) {

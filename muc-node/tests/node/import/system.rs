@@ -10,7 +10,7 @@ use warren_testkit::acceptor::Acceptor;
 use warren_testkit::peers::{Dns, Prosody, RunDir, User, body_of};
 
 use super::{DOMAIN, import, import_export_and_erase};
-use crate::common::{CommandOutput, ComponentSite, Node, SECRET, TIMEOUT, run};
+use crate::common::{CommandOutput, ComponentSite, NodeProcess, SECRET, TIMEOUT, run};
 
 const PARTY: &str = "tea.party@rooms.wonderland.lit";
 const PASSWORD: &str = "secret";
@@ -228,7 +228,7 @@ async fn rooms_are_imported_exported_and_erased_on_postgresql() {
 
     // Without a socket, the command cannot reach the node, as on another machine, and tries to open the store.
     args.push("--socket=off".to_owned());
-    let node = Node::start(&args);
+    let node = NodeProcess::spawn(&args);
     let _link = acceptor.accept(TIMEOUT).await.unwrap();
     let busy = run(&["erase", "alice@wonderland.lit", "--yes", "--store", &url], site.dir.path()).await;
     assert!(busy.code == 1 && busy.err.contains("nodes are running on this database (one)"), "{}", busy.err);

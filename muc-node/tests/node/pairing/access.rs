@@ -2,11 +2,11 @@
 
 use anyhow::{Result, ensure};
 use warren_testkit::direct::read_archive;
+use warren_testkit::site::{Fleet, HUB, SHAREABLE, Site};
 
 use super::all_sites::add_to_all_lists;
 use super::site_loss::declare_identity;
 use crate::common::retry;
-use crate::site::{Fleet, HUB, SHAREABLE, Site};
 
 const SHIP: usize = 1;
 

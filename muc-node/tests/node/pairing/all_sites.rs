@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use warren_testkit::direct::DirectClient;
+use warren_testkit::site::{Fleet, HUB, Site};
 use warren_xmpp::ns;
-
-use crate::site::{Fleet, HUB, Site};
 
 const SITES: [&str; 3] = ["hq.lit", "ship.lit", "tug.lit"];
 const BOOKMARKS: &str =

@@ -3,11 +3,11 @@
 use anyhow::Result;
 use warren_testkit::direct::relayed::send_urgent;
 use warren_testkit::push::PushService;
+use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::access::{marked, recover};
 use super::site_loss::declare_identity;
 use crate::common::{eventually, get};
-use crate::site::{Fleet, HUB, Site};
 use crate::web::urgent_push::{allow_push_origin, subscribe_alice};
 
 const SHIP: usize = 1;

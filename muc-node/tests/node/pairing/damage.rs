@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 use warren_testkit::direct::files::{download, noise};
+use warren_testkit::site::{Fleet, Site};
 
 use super::access::marked;
 use super::audit::expect_marked;
 use crate::common::{eventually, retry};
-use crate::site::{Fleet, Site};
 
 /// A hub that has written three messages, and a ship that has only read them. An audit has covered them.
 async fn audited_sites() -> Fleet<2> {

@@ -5,11 +5,11 @@ use std::time::Duration;
 use anyhow::Result;
 use warren_testkit::direct::relayed::send_urgent;
 use warren_testkit::push::PushService;
+use warren_testkit::site::{Fleet, HUB, SERVICE_FILE, SHAREABLE, Site};
 
 use super::access::{marked, recover};
 use super::audit::expect_marked;
 use crate::common::{eventually, get};
-use crate::site::{Fleet, HUB, SERVICE_FILE, SHAREABLE, Site};
 use crate::web::urgent_push::{allow_push_origin, subscribe_alice};
 
 const SHIP: usize = 1;

@@ -5,9 +5,9 @@ use warren_control::grpc::Client;
 use warren_control::grpc::tls::ClientSide;
 use warren_model::ObjectKind;
 use warren_testkit::peers::Port;
+use warren_testkit::site::{SERVICE_FILE, SHAREABLE, Site, room_manifest};
 
 use super::two_sites;
-use crate::site::{SERVICE_FILE, SHAREABLE, Site, room_manifest};
 
 const UPLINK: &str = "federation: {jidExposure: Real, uplink: {candidates: [{peer: hub}]}}";
 

@@ -2,16 +2,16 @@
 
 use anyhow::Result;
 use warren_testkit::direct::files::download;
+use warren_testkit::site::{Fleet, HUB};
 
 use super::survival::{COPY, ROOM, conversation_with, share, write};
 use crate::common::TIMEOUT;
-use crate::site::{Fleet, HUB};
 
 #[tokio::test]
 async fn copies_conversations_and_users_rooms_move_to_a_hub_with_another_name() -> Result<()> {
     const NEW_HUB: usize = 3;
     let mut fleet = Fleet::new(["hq.lit", "a.lit", "b.lit", "new.lit"]).await;
-    fleet.sites[NEW_HUB].declare_room("ops", crate::site::SHAREABLE);
+    fleet.sites[NEW_HUB].declare_room("ops", warren_testkit::site::SHAREABLE);
     fleet.start().await;
     for ship in [1, 2] {
         fleet.pair(HUB, ship, "--rooms ops").await;

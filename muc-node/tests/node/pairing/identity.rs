@@ -3,9 +3,10 @@
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 
+use warren_testkit::site::{Fleet, Site};
+
 use super::site_loss::declare_identity;
 use super::{USED, two_sites};
-use crate::site::{Fleet, Site};
 
 const CHECK: &str = "peer check hub";
 const REVOKED: &str = "its pairing was revoked";

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use warren_testkit::direct::DirectClient;
 use warren_testkit::peers::Mode;
+use warren_testkit::site::{Fleet, HUB, Site};
 
 use crate::common::retry;
-use crate::site::{Fleet, HUB, Site};
 
 const LINKS: &str = "urn:warren:links:0";
 

@@ -2,10 +2,10 @@
 
 use anyhow::{Result, ensure};
 use warren_testkit::direct::DirectClient;
+use warren_testkit::site::{Fleet, HUB};
 use warren_xmpp::ns::{self, WARREN_MEMBERS as NS};
 
 use crate::common::retry;
-use crate::site::{Fleet, HUB};
 
 const TUG: usize = 2;
 

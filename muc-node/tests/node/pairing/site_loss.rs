@@ -2,8 +2,9 @@
 
 mod recovery;
 
+use warren_testkit::site::{Fleet, HUB, SERVICE_FILE, SHAREABLE, Site};
+
 use crate::docs::markdown::Page;
-use crate::site::{Fleet, HUB, SERVICE_FILE, SHAREABLE, Site};
 
 const DOMAINS: [&str; 2] = ["hq.example", "ship.example"];
 const SHIP: usize = 1;

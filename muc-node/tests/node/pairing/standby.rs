@@ -1,9 +1,10 @@
 //! A hub with a standby: who connects to whom, and what each site reports.
 
+use warren_testkit::site::{Fleet, HUB, Site};
+
 use super::USED;
 use super::identity::twin_of;
 use super::site_loss::declare_identity;
-use crate::site::{Fleet, HUB, Site};
 
 const STANDBY: usize = 1;
 const TRIO: [&str; 3] = ["hq.lit", "standby.lit", "ship.lit"];

@@ -2,12 +2,12 @@
 
 use anyhow::{Result, bail};
 use warren_testkit::direct::DirectClient;
+use warren_testkit::site::{Fleet, HUB, Site};
 use warren_xmpp::ns;
 
 use super::two_sites;
 use crate::accounts::expect_text;
 use crate::common::retry;
-use crate::site::{Fleet, HUB, Site};
 
 const DOMAINS: [&str; 3] = ["hq.lit", "a.lit", "b.lit"];
 const A: usize = 1;

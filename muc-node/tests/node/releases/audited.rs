@@ -7,11 +7,11 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use warren_test_postgres::Server;
 use warren_testkit::node::binary;
+use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::fixture::{load_dump, root};
 use super::paired::{check_logs, texts, user};
 use super::upgraded::text;
-use crate::site::{Fleet, HUB, Site};
 use crate::web::client::http;
 
 const SHIP: usize = 1;

@@ -9,7 +9,7 @@ use warren_test_postgres::Server;
 use warren_testkit::acceptor::Acceptor;
 
 use super::listeners::Listeners;
-use crate::common::{CommandOutput, ComponentSite, Node, run};
+use crate::common::{CommandOutput, ComponentSite, NodeProcess, run};
 
 /// The component secret in all recorded manifests.
 const SECRET: &str = "s3cret-component";
@@ -156,9 +156,9 @@ impl Restored {
     }
 
     /// Starts this build with the release's manifests.
-    pub fn serve(&self) -> Node {
+    pub fn serve(&self) -> NodeProcess {
         let manifests = vec!["--manifests".to_owned(), self.site.manifests().display().to_string()];
-        Node::start(&[self.args(), manifests].concat())
+        NodeProcess::spawn(&[self.args(), manifests].concat())
     }
 
     /// Runs a command on the store and requires it to succeed.

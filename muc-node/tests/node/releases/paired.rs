@@ -11,13 +11,13 @@ use sha2::{Digest, Sha256};
 use warren_test_postgres::Server;
 use warren_testkit::direct::files;
 use warren_testkit::node::binary;
+use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::fixture::{load_dump, root};
 use super::upgraded::text;
 use crate::accounts::expect_text;
 use crate::common::LONG_TIMEOUT;
 use crate::search::search_in;
-use crate::site::{Fleet, HUB, Site};
 
 const SHIP: usize = 1;
 

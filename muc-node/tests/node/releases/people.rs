@@ -11,6 +11,7 @@ use serde_json::Value;
 use warren_test_postgres::Server;
 use warren_testkit::direct::{DirectClient, read_archive};
 use warren_testkit::push::PushService;
+use warren_testkit::site::{Fleet, HUB, Site};
 use warren_xmpp::ns;
 
 use super::fixture::{load_dump, root};
@@ -18,7 +19,6 @@ use super::network::descendant;
 use super::paired::{check_logs, copy_to_postgres, object, texts, user};
 use super::upgraded::text;
 use crate::common::retry;
-use crate::site::{Fleet, HUB, Site};
 use crate::web::client::{Response, http, submit};
 
 const BOAT: usize = 1;

@@ -10,7 +10,7 @@ use warren_testkit::peers::xml::{body_of, notice_type};
 use super::clients::Clients;
 use super::fixture::{Fixture, Restored};
 use super::network::{Network, body, descendant, owner_of, site_of};
-use crate::common::Node;
+use crate::common::NodeProcess;
 
 pub const TEA: &str = "tea@rooms.wonderland.lit";
 pub const ELSINORE: &str = "elsinore@talk.denmark.lit";
@@ -136,7 +136,7 @@ fn attribute<'a>(stanza: &'a Element, child: &str, name: &'static str) -> &'a st
 /// Both sites of a fixture, served by this build.
 struct Upgraded {
     fixture: Fixture,
-    nodes: [Node; 2],
+    nodes: [NodeProcess; 2],
     network: Network,
     sites: [Restored; 2],
 }

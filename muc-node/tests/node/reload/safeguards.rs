@@ -7,7 +7,7 @@ use warren_model::{Body, Incarnation, UnixMs, Unset, WriteId};
 use warren_store::{Backend, Options, Sqlite, Work};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, CommandOutput, ComponentSite, Node, SECRET, TIMEOUT, run};
+use crate::common::{ALICE, BOB, CommandOutput, ComponentSite, NodeProcess, SECRET, TIMEOUT, run};
 
 const TEA: &str = "tea@rooms.wonderland.lit";
 
@@ -23,13 +23,13 @@ async fn check(site: &ComponentSite, flags: &[&str]) -> CommandOutput {
     run(&[&["check", "manifests", "--store", &store], flags].concat(), site.dir.path()).await
 }
 
-async fn reload(node: &Node, expected: &str) -> String {
+async fn reload(node: &NodeProcess, expected: &str) -> String {
     node.signal("HUP");
     node.wait_for_log(expected).await
 }
 
 /// A running node on which Bob is in a room with `deletionPolicy: Destroy`.
-async fn destroyable_room() -> (Acceptor, ComponentSite, Node, Link) {
+async fn destroyable_room() -> (Acceptor, ComponentSite, NodeProcess, Link) {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
     site.write_manifest("tea.yaml", &room("tea", "deletionPolicy: Destroy"));
@@ -60,7 +60,7 @@ async fn moving_a_manifest_into_a_subdirectory_does_not_destroy_its_room() {
     let mut refused = site.serve();
     assert!(!refused.wait_for_exit().await.success() && refused.log().contains(refusal), "{}", refused.log());
 
-    let node = Node::start(&[site.args(), vec!["--recursive".to_owned()]].concat());
+    let node = NodeProcess::spawn(&[site.args(), vec!["--recursive".to_owned()]].concat());
     let _link = acceptor.accept(TIMEOUT).await.unwrap();
     fs::remove_file(moved).unwrap();
     let checked = check(&site, &[]).await;
@@ -188,7 +188,7 @@ async fn control_api_refuses_to_open_a_room_that_is_not_loaded() {
 
     let args =
         ["serve", "--store", &site.store_url(), "--admin", "off", "--control", "127.0.0.1:0", "--control-plaintext"];
-    let node = Node::start(&args.map(str::to_owned));
+    let node = NodeProcess::spawn(&args.map(str::to_owned));
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let control = crate::control::client(&node).await;
     site.write_manifest("tea.yaml", &room("tea", "title: Tea"));

@@ -20,7 +20,7 @@ use warren_testkit::pki;
 use warren_tls::{ClientSide, Files, ServerSide};
 
 use crate::api::client::{audit_line, call, connect, error, jid, log, next_body, records, rooms, send, status};
-use crate::common::{ALICE, BOB, ComponentSite, Node, ROOM, SECRET, TIMEOUT};
+use crate::common::{ALICE, BOB, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT};
 use crate::docs::markdown::Page;
 
 /// Long enough that a frozen node or database stays in the cluster while a test asks for the status.
@@ -44,8 +44,8 @@ impl SharedSite {
         Self { url: postgres.database_url().unwrap(), postgres, acceptor, site, tls: Files { cert, key, ca } }
     }
 
-    async fn serve(&self, name: &str, ttl: &str) -> (Node, Client) {
-        let node = Node::start(&[
+    async fn serve(&self, name: &str, ttl: &str) -> (NodeProcess, Client) {
+        let node = NodeProcess::spawn(&[
             "serve".to_owned(),
             format!("--manifests={}", self.site.manifests().display()),
             format!("--store={}", self.url),
@@ -73,7 +73,7 @@ impl SharedSite {
     }
 
     /// Starts the nodes `a`, `b` and `c`, of which `a` hosts the rooms.
-    async fn start_three(&self) -> ([(Node, Client); 3], Link) {
+    async fn start_three(&self) -> ([(NodeProcess, Client); 3], Link) {
         let a = self.serve("a", LONG_TTL).await;
         let link = self.join().await;
         let nodes = [a, self.serve("b", LONG_TTL).await, self.serve("c", LONG_TTL).await];

@@ -11,8 +11,7 @@ use tokio::time::sleep;
 use warren_test_postgres::Server;
 use warren_testkit::direct::files;
 use warren_testkit::node::binary;
-
-use crate::site::{Fleet, HUB, Site};
+use warren_testkit::site::{Fleet, HUB, Site};
 
 const PROBLEM: &str = "ClockJumped";
 
@@ -171,7 +170,7 @@ async fn node_that_joins_with_a_wrong_clock_pauses_alone() -> Result<()> {
     let status: Value = serde_json::from_str(&site.ok("status --output json").await)?;
     let problems = status["problems"].as_array().context("no problems")?;
     let nodes: Vec<_> = problems.iter().filter(|it| it["reason"] == PROBLEM).map(|it| &it["nodes"]).collect();
-    assert_eq!(nodes, [&json!(["second"])], "{status}");
+    assert_eq!(nodes, [&json!(["node-2"])], "{status}");
     clock.shift(0).await?;
     wait_for_trusted_clock(&site).await;
     Ok(())

@@ -5,11 +5,11 @@ use std::fs;
 use anyhow::Result;
 use warren_test_postgres::Server;
 use warren_testkit::direct::files;
+use warren_testkit::site::{Fleet, Site};
 
 use super::database::sql;
 use crate::common::TIMEOUT;
 use crate::search::search_in;
-use crate::site::{Fleet, Site};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn paired_sites_continue_on_postgres_after_a_stop_or_a_crash() -> Result<()> {

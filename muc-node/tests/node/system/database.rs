@@ -12,10 +12,10 @@ use warren_store::MAX_NODE_CONNECTIONS;
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::direct::files;
 use warren_testkit::peers::Port;
+use warren_testkit::site::{Fleet, HUB, Site};
 
-use crate::common::{Node, TIMEOUT, eventually, get};
+use crate::common::{NodeProcess, TIMEOUT, eventually, get};
 use crate::search::search_in;
-use crate::site::{Fleet, HUB, Site};
 
 /// Runs SQL in the site's database on the shared server.
 pub fn sql(site: &Site, statement: &str) -> String {
@@ -100,7 +100,7 @@ async fn assert_start_fails(store: &str, remedy: &str) {
         site.path("manifests").display(),
         site.dns.addr()
     );
-    let mut node = Node::start(&line.split(' ').map(str::to_owned).collect::<Vec<_>>());
+    let mut node = NodeProcess::spawn(&line.split(' ').map(str::to_owned).collect::<Vec<_>>());
     assert_eq!(node.wait_for_exit().await.code(), Some(1));
     node.wait_for_log(remedy).await;
     assert!(!node.log().contains("check its"), "{}", node.log());

@@ -6,12 +6,12 @@ use tokio::task::spawn_blocking;
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT, get, groupchat};
+use crate::common::{ALICE, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT, get, groupchat};
 
-fn serve(store: &str, more: &[&str]) -> Node {
+fn serve(store: &str, more: &[&str]) -> NodeProcess {
     let args = ["serve", "--store", store, "--admin", "127.0.0.1:0", "--mesh", "127.0.0.1:0", "--mesh-plaintext"];
     let more = ["--name", "node", "--socket", "off"].iter().chain(more);
-    Node::start(&args.iter().chain(more).map(|arg| (*arg).to_owned()).collect::<Vec<_>>())
+    NodeProcess::spawn(&args.iter().chain(more).map(|arg| (*arg).to_owned()).collect::<Vec<_>>())
 }
 
 #[tokio::test]
@@ -37,8 +37,8 @@ async fn node_waits_for_its_database_but_exits_if_it_is_rejected() {
     assert_eq!(impatient.wait_for_exit().await.code(), Some(1), "{}", impatient.log());
     for node in [&patient, &misconfigured, &stopped] {
         node.wait_for_log("waiting for the database").await;
-        assert_eq!(get(node.admin().await, "/live").await.0, 200);
-        let (code, body) = get(node.admin().await, "/ready").await;
+        assert_eq!(get(node.wait_for_admin().await, "/live").await.0, 200);
+        let (code, body) = get(node.wait_for_admin().await, "/ready").await;
         // The Kubernetes operator parses this prefix to report why a pod is not ready.
         let cause = body.lines().find_map(|line| line.strip_prefix("store: waiting for the database: "));
         assert!(code == 503 && cause.is_some_and(|cause| cause.contains("refused")), "{code} {body}");
@@ -48,7 +48,7 @@ async fn node_waits_for_its_database_but_exits_if_it_is_rejected() {
 
     let _postgres = spawn_blocking(move || postgres.restart().map(|()| postgres)).await.unwrap().unwrap();
     let _link = acceptor.accept(Duration::from_mins(1)).await.unwrap();
-    assert!(!get(patient.admin().await, "/ready").await.1.contains("store"));
+    assert!(!get(patient.wait_for_admin().await, "/ready").await.1.contains("store"));
     assert_eq!(misconfigured.wait_for_exit().await.code(), Some(1));
     assert!(misconfigured.log().contains("database \"nowhere\" does not exist"), "{}", misconfigured.log());
 }

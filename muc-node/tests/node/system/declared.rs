@@ -10,7 +10,7 @@ use warren_control::grpc::Client;
 use warren_control::{Applied, ApplyOutcome};
 use warren_testkit::acceptor::{Acceptor, Link};
 
-use crate::common::{ALICE, BOB, ComponentSite, Node, SECRET, TIMEOUT, get};
+use crate::common::{ALICE, BOB, ComponentSite, NodeProcess, SECRET, TIMEOUT, get};
 use crate::control::{client, room};
 
 fn address(n: usize) -> String {
@@ -18,7 +18,7 @@ fn address(n: usize) -> String {
 }
 
 /// The resident memory without the program's own pages, of which a node that serves rooms has read more.
-fn heap_bytes(node: &Node) -> u64 {
+fn heap_bytes(node: &NodeProcess) -> u64 {
     let status = std::fs::read_to_string(format!("/proc/{}/status", node.pid())).expect("the process status");
     let kib = status.lines().find_map(|line| line.strip_prefix("RssAnon:")?.split_whitespace().next()?.parse().ok());
     kib.map(|kib: u64| kib << 10).expect("RssAnon")
@@ -52,14 +52,14 @@ async fn send_to_each_room(link: &mut Link, rooms: usize, stanza: impl Fn(&str, 
 }
 
 /// Starts a node and returns the time that it took to become ready.
-async fn start_until_ready(site: &ComponentSite, acceptor: &Acceptor) -> (Node, Link, Duration) {
+async fn start_until_ready(site: &ComponentSite, acceptor: &Acceptor) -> (NodeProcess, Link, Duration) {
     let store = site.store_url();
     let args =
         ["serve", "--store", &store, "--admin", "127.0.0.1:0", "--control", "127.0.0.1:0", "--control-plaintext"];
     let start = Instant::now();
-    let node = Node::start(&args.map(str::to_owned));
+    let node = NodeProcess::spawn(&args.map(str::to_owned));
     let link = acceptor.accept(TIMEOUT).await.unwrap();
-    let admin = node.admin().await;
+    let admin = node.wait_for_admin().await;
     while get(admin, "/ready").await.0 != 200 {
         sleep(Duration::from_millis(5)).await;
     }
@@ -67,7 +67,7 @@ async fn start_until_ready(site: &ComponentSite, acceptor: &Acceptor) -> (Node, 
 }
 
 /// Starts a node and has the users of `used` rooms talk. Returns the time that the node took to become ready.
-async fn start_and_talk(site: &ComponentSite, acceptor: &Acceptor, used: usize) -> (Node, Link, Duration) {
+async fn start_and_talk(site: &ComponentSite, acceptor: &Acceptor, used: usize) -> (NodeProcess, Link, Duration) {
     let (node, mut link, startup_time) = start_until_ready(site, acceptor).await;
     let message = |user: &str, room: &str| {
         format!("<message type='groupchat' from='{user}' to='{room}'><body>still here</body></message>")

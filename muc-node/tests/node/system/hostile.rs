@@ -13,7 +13,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, ComponentSite, Node, ROOM, SECRET, TIMEOUT, get, manifest};
+use crate::common::{ALICE, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT, get, manifest};
 
 const MAX_TRIES: u32 = 1000;
 const MAX_GROWTH_BYTES: u64 = 8 << 20;
@@ -41,7 +41,7 @@ fn attributes() -> String {
     element + "/>"
 }
 
-async fn start() -> (Acceptor, ComponentSite, Node) {
+async fn start() -> (Acceptor, ComponentSite, NodeProcess) {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
     // The raw socket in these tests does not respond to liveness pings.
@@ -49,7 +49,7 @@ async fn start() -> (Acceptor, ComponentSite, Node) {
     site.write_manifest("site.yaml", &yaml);
     let mut args = site.args();
     args.extend(["--reconnect-max", "2ms"].map(str::to_owned));
-    let node = Node::start(&args);
+    let node = NodeProcess::spawn(&args);
     (acceptor, site, node)
 }
 
@@ -70,7 +70,7 @@ async fn send(socket: &mut TcpStream, bytes: &[u8]) {
     drop(timeout(TIMEOUT, socket.write_all(bytes)).await.expect("the node reads the input or closes the connection"));
 }
 
-fn check_growth(case: &str, node: &Node, before: u64, tries: u32, since: Instant) {
+fn check_growth(case: &str, node: &NodeProcess, before: u64, tries: u32, since: Instant) {
     let after = node.resident_bytes();
     let grown = after.saturating_sub(before) >> 10;
     println!("{case}: {tries} tries in {:?}, {grown} KiB more resident", since.elapsed());
@@ -170,7 +170,7 @@ async fn probes_are_answered_among_half_open_requests() {
     let (acceptor, _site, node) = start().await;
     let _link = acceptor.accept_socket(TIMEOUT).await.unwrap();
     node.wait_for_log("the link is up").await;
-    let admin = node.admin().await;
+    let admin = node.wait_for_admin().await;
     let before = node.resident_bytes();
     let mut idle_clients = VecDeque::new();
     let (mut slowest, mut probes) = (Duration::ZERO, 0);

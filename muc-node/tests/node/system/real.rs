@@ -3,13 +3,13 @@
 use warren_testkit::peers::world::Site as At;
 use warren_testkit::peers::{User, World, body_of};
 
-use crate::common::{ComponentSite, Node, SECRET, TIMEOUT, manifest, run};
+use crate::common::{ComponentSite, NodeProcess, SECRET, TIMEOUT, manifest, run};
 
 /// A node connected to one of the two servers.
 struct Deployment {
     site: ComponentSite,
     room: String,
-    node: Node,
+    node: NodeProcess,
 }
 
 impl Deployment {

@@ -16,8 +16,8 @@ use warren_testkit::acceptor::{Acceptor, Link};
 use warren_tls::{ClientSide, ServerSide};
 
 use crate::common::{
-    ALICE, BOB, ComponentSite, DEFAULT_TTL, HANDOVER_TTL, MAX_HANDOVER_TIME, Node, ROOM, SECRET, TIMEOUT, groupchat,
-    manifest, run,
+    ALICE, BOB, ComponentSite, DEFAULT_TTL, HANDOVER_TTL, MAX_HANDOVER_TIME, NodeProcess, ROOM, SECRET, TIMEOUT,
+    groupchat, manifest, run,
 };
 
 /// With this lease, a node that refuses connections is taken over after 4 s, and a silent one after at least 16 s.
@@ -45,18 +45,18 @@ impl SharedSite {
         Self { acceptor, site, url, ttl }
     }
 
-    fn serve(&self, name: &str) -> Node {
+    fn serve(&self, name: &str) -> NodeProcess {
         let ttl = format!("{}s", self.ttl.as_secs());
         let mut args = self.site.args();
         let store = args.iter().position(|arg| arg == "--store").unwrap();
         args[store + 1].clone_from(&self.url);
         args.extend(["--name", name, "--ttl", &ttl, "--reconnect-max", "100ms"].map(str::to_owned));
         args.extend(["--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
-        Node::start(&args)
+        NodeProcess::spawn(&args)
     }
 
     /// Starts an active node with Alice and Bob in the room, then a standby.
-    async fn start_pair(&self) -> (Node, Node, Link) {
+    async fn start_pair(&self) -> (NodeProcess, NodeProcess, Link) {
         let first = self.serve("first");
         let mut link = self.accept_link().await;
         link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();

@@ -4,10 +4,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use futures::future::join_all;
+use warren_testkit::site::{SERVICE_FILE, Site};
 
 use super::client::{Response, Xmpp, http, submit};
 use super::site::WebSite;
-use crate::site::{SERVICE_FILE, Site};
 
 /// The path of the link in a command's output or on a page.
 pub fn link_in(text: &str) -> String {

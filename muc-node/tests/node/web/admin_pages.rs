@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use warren_model::UnixMs;
 use warren_store::accounts::{AccountKind, AccountRow, AccountStore, CredentialRow, Transaction};
 use warren_store::{Options, StoreError};
+use warren_testkit::site::SERVICE_FILE;
 
 use super::account_links::{link_in, redeem};
 use super::client::{Response, Xmpp, http, submit};
 use super::site::{ROOM, WebSite};
 use crate::common::eventually;
-use crate::site::SERVICE_FILE;
 
 const PAGES: [&str; 5] = ["/admin", BOB, "/admin/invite", "/admin/guests", WEBHOOKS];
 const WEBHOOKS: &str = "/admin/webhooks";

@@ -256,7 +256,7 @@ async fn load_balancer_that_checks_the_root_by_ip_address_gets_the_readiness() {
 #[tokio::test]
 async fn readiness_check_may_start_with_a_proxy_header() {
     let site = WebSite::on_loopback("").await;
-    let admin = site.node().admin().await;
+    let admin = site.node().wait_for_admin().await;
     for header in [&b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0"[..], b"PROXY TCP4 192.0.2.7 10.0.0.2 50000 9180\r\n", b""] {
         let mut socket = TcpStream::connect(admin).await.unwrap();
         socket.write_all(header).await.unwrap();

@@ -6,11 +6,11 @@ use anyhow::ensure;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use warren_testkit::push::{PushService, Response};
+use warren_testkit::site::SERVICE_FILE;
 
 use super::client::{self, http, submit};
 use super::site::{TOKEN, WebSite};
 use crate::common::{get, retry};
-use crate::site::SERVICE_FILE;
 
 pub const BRIDGE: &str = "bridge@rooms.example.test";
 const PROBLEM: &str = "PushServiceFailing";
@@ -82,7 +82,7 @@ spec:
     async fn await_count(&self, channel: &str, outcome: &str, count: u32) {
         let line = format!("warren_push_notifications_total{{channel=\"{channel}\",outcome=\"{outcome}\"}} {count}");
         retry(async || {
-            let metrics = get(self.site.node().admin().await, "/metrics").await.1;
+            let metrics = get(self.site.node().wait_for_admin().await, "/metrics").await.1;
             let lines: Vec<_> = metrics.lines().filter(|line| line.starts_with("warren_push")).collect();
             ensure!(lines.contains(&line.as_str()), "no {line} in {lines:#?}");
             Ok(())

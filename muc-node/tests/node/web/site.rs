@@ -5,10 +5,10 @@ use std::ops::Deref;
 
 use anyhow::ensure;
 use tokio::net::TcpStream;
+use warren_testkit::site::{SERVICE_FILE, Site};
 
 use super::client::{Response, Xmpp, http, submit};
-use crate::common::{Node, retry};
-use crate::site::{SERVICE_FILE, Site};
+use crate::common::{NodeProcess, retry};
 
 pub const ROOM: &str = "ops@rooms.example.test";
 pub const TOKEN: &str = "the/webhook+token==";
@@ -124,7 +124,7 @@ pub fn serve_args(manifests: &str, store: &str, http: SocketAddr) -> Vec<String>
         .to_vec()
 }
 
-pub async fn await_ready(node: &Node, addr: SocketAddr) {
+pub async fn await_ready(node: &NodeProcess, addr: SocketAddr) {
     retry(async || {
         let is_ready =
             TcpStream::connect(addr).await.is_ok() && http(addr, "GET /healthz", &[], "").await.status == 200;

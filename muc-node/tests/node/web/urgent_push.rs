@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use warren_testkit::peers::{Mode, Proxy};
 use warren_testkit::push::PushService;
+use warren_testkit::site::{SERVICE_FILE, Site};
 
 use super::client::http;
-use crate::site::{SERVICE_FILE, Site};
 
 const TOKEN: &str = "the-token-of-the-siren";
 const ROOMS: [&str; 8] = ["r0", "r1", "r2", "r3", "r4", "r5", "r6", "r7"];

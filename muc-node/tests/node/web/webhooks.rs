@@ -62,7 +62,7 @@ async fn refusal_is_logged_and_counted_and_alertmanager_is_told_to_retry() {
 
     let line = site.node().wait_for_log("messages a minute").await;
     assert!(line.contains(ROOM) && line.contains("\"webhook\":\"alerts\""), "{line}");
-    let metrics = get(site.node().admin().await, "/metrics").await.1;
+    let metrics = get(site.node().wait_for_admin().await, "/metrics").await.1;
     for (code, count) in [(400, 1), (413, 0), (429, 1)] {
         assert!(
             metrics.contains(&format!("\nwarren_webhook_refusals_total{{code=\"{code}\"}} {count}\n")),

@@ -27,7 +27,7 @@ pub fn raise_open_file_limit() -> Result<()> {
 /// initial presence.
 pub async fn idle_memory() -> Result<Bound> {
     let mut node = start_node().await?;
-    let (pid, connector) = (node.child().pid().context("the node has exited")?, node.connector()?);
+    let (pid, connector) = (node.pid(), node.connector()?);
     wait_until_idle(pid).await?;
     let before = node.child().resident()?;
     let connect = async |user| {

@@ -117,7 +117,7 @@ async fn latency(label: &'static str, database: Option<String>) -> Result<Bound>
     let mut socket = node.login("alice").await?.into_socket();
     // This loads the rooms, as a client's unread counts do.
     search(&mut socket, 0..ROOMS, "w1", 1).await?;
-    let pid = node.child().pid().context("the node has exited")?;
+    let pid = node.pid();
     wait_until_idle(pid).await?;
     let mut worst = Duration::ZERO;
     for (kind, first_rank, ranks) in [("common", 1, 7), ("medium", 512, SEARCHES), ("rare", 40_000, SEARCHES)] {

@@ -79,7 +79,7 @@ impl Server {
     }
 
     pub fn of_node(node: DirectNode) -> Result<Self> {
-        let pid = node.pid().context("the node has exited")?;
+        let pid = node.pid();
         Ok(Self { product: Product::Warren, pid, process: Process::Warren(Box::new(node)) })
     }
 
@@ -92,7 +92,7 @@ impl Server {
             let config = DirectConfig { applies_manifests: number == 0, ..config.clone() };
             nodes.push(config.shared_store(&url, &format!("node-{number}"), "6s").start().await?);
         }
-        let pid = nodes[0].pid().context("the node has exited")?;
+        let pid = nodes[0].pid();
         Ok(Self { product: Product::Warren, pid, process: Process::Cluster { nodes, _database: Box::new(database) } })
     }
 

@@ -8,8 +8,9 @@ use tempfile::TempDir;
 use tokio::time::{Instant, sleep};
 use warren_test_netns::{Lan, Shape, ShapedLink};
 use warren_testkit::peers::Ca;
+use warren_testkit::site::Site;
 
-use super::site::{RateLimits, Site};
+use super::site::{self, RateLimits, declare_service, enter, room};
 use crate::fleet::user::User;
 
 pub const NAMES: [&str; 3] = ["east", "west", "north"];
@@ -50,18 +51,20 @@ impl Company {
         let lan = Lan::new()?;
         let mut sites = Vec::new();
         for name in NAMES {
-            sites.push(Site::new(name, &lan, &ca).await?);
+            sites.push(site::prepare(name, &lan, &ca).await?);
         }
         let mut links = Vec::new();
         for (number, pair) in (0..).zip(PAIRS) {
             let [a, b] = pair.map(|site| &sites[site]);
-            let link = shape.map(|shape| ShapedLink::numbered(number, [&a.host, &b.host], shape)).transpose()?;
-            a.route(b.name, link.as_ref().map_or(b.host.addr(), |link| link.addr(1))).await?;
-            b.route(a.name, link.as_ref().map_or(a.host.addr(), |link| link.addr(0))).await?;
+            let link = shape.map(|shape| ShapedLink::numbered(number, [a.host(), b.host()], shape)).transpose()?;
+            for (end, (from, to)) in [(b, a), (a, b)].into_iter().enumerate() {
+                let addr = link.as_ref().map_or(to.host().addr(), |link| link.addr(end));
+                from.dns.address(&format!("s2s.{}", to.domain), addr).await?;
+            }
             links.extend(link);
         }
         for site in &mut sites {
-            site.start().await?;
+            site.start().await;
         }
         Ok(Self { sites, links, written: 0, users: BTreeMap::new(), _dir: dir })
     }
@@ -70,20 +73,28 @@ impl Company {
     pub async fn connect(&mut self) -> Result<()> {
         for site in SITES {
             if !self.users.contains_key(&site) {
-                self.users.insert(site, self.sites[site].enter().await?);
+                self.users.insert(site, enter(&self.sites[site]).await?);
             }
         }
         self.talk_in_every_room(&SITES).await
     }
 
+    /// Disconnects the site's host silently, and then ends its node and deletes its store.
     pub async fn lose(&mut self, site: usize) -> Result<()> {
-        self.sites[site].destroy().await?;
+        self.sites[site].host().unplug()?;
+        self.sites[site].destroy().await;
         self.users.remove(&site);
         Ok(())
     }
 
+    pub async fn rebuild(&mut self, site: usize) -> Result<()> {
+        self.sites[site].host().plug()?;
+        self.sites[site].start().await;
+        Ok(())
+    }
+
     pub fn say(&mut self, site: usize) -> Result<()> {
-        self.users[&site].say(&self.sites[site].room(self.written % ROOMS), self.written)?;
+        self.users[&site].say(&room(&self.sites[site], self.written % ROOMS), self.written)?;
         self.written += 1;
         Ok(())
     }
@@ -105,7 +116,12 @@ impl Company {
         for (site, user) in &self.users {
             let site = &self.sites[*site];
             while user.received().iter().filter(|number| **number >= first).count() < self.written - first {
-                ensure!(Instant::now() < deadline, "the user of {} lacks messages\n{}", site.name, site.log());
+                ensure!(
+                    Instant::now() < deadline,
+                    "the user of {} lacks messages\n{}",
+                    site.name(),
+                    site.node().report()
+                );
                 sleep(POLL_INTERVAL).await;
             }
         }
@@ -114,9 +130,9 @@ impl Company {
 
     /// Lets all users write until each site has `messages`. Then restarts the sites with the default settings.
     pub async fn fill_archives(&mut self, messages: usize) -> Result<()> {
-        self.restart(RateLimits::Raised).await?;
+        self.restart(RateLimits::Raised).await;
         for site in SITES {
-            self.users.insert(site, self.sites[site].enter().await?);
+            self.users.insert(site, enter(&self.sites[site]).await?);
         }
         while self.written < messages {
             let first = self.written;
@@ -125,15 +141,16 @@ impl Company {
             }
             self.wait_for_delivery(first).await?;
         }
-        self.restart(RateLimits::Default).await
+        self.restart(RateLimits::Default).await;
+        Ok(())
     }
 
-    async fn restart(&mut self, limits: RateLimits) -> Result<()> {
+    async fn restart(&mut self, limits: RateLimits) {
         self.users.clear();
         for site in &mut self.sites {
-            site.declare_service(limits)?;
-            site.start().await?;
+            declare_service(site, limits);
+            site.kill().await;
+            site.start().await;
         }
-        Ok(())
     }
 }

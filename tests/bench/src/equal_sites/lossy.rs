@@ -67,11 +67,11 @@ async fn run(company: &mut Company, time: Duration) -> Result<(f64, f64)> {
 async fn fallback_bytes(company: &Company) -> Result<u64> {
     let west = &company.sites[WEST];
     let north = &company.sites[NORTH];
-    Ok(west.bytes_sent_to(north.name).await? + north.bytes_sent_to(west.name).await?)
+    Ok(super::site::bytes_sent(west, north).await? + super::site::bytes_sent(north, west).await?)
 }
 
 fn ended_links(company: &Company) -> Result<u32> {
-    let count: usize = company.sites.iter().map(|site| site.log().matches("compact link ended").count()).sum();
+    let count: usize = company.sites.iter().map(|site| site.node().log().matches("compact link ended").count()).sum();
     Ok(count.try_into()?)
 }
 

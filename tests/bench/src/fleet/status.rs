@@ -28,7 +28,7 @@ pub fn bound() -> Result<Bound> {
 async fn measure(ships: u32, minutes: u32) -> Result<Bound> {
     let plain = Fleet::start(ships).await?;
     let asking = Fleet::start(ships).await?;
-    let authors = || asking.ships.iter().map(|ship| (&ship.site.users[0], ship.site.room(ROOMS[0])));
+    let authors = || asking.ships.iter().map(|ship| (&ship.users[0], ship.site.room(ROOMS[0])));
     authors().for_each(|(author, room)| author.request_status_in(room));
     // The totals of occupants follow the last join within a minute.
     sleep(Duration::from_secs(65)).await;
@@ -49,9 +49,9 @@ async fn bytes_per_link(fleet: &Fleet, minutes: u32) -> Result<u32> {
     let total = || fleet.ships.iter().map(Ship::link_bytes).sum::<Result<u32>>();
     let before = total()?;
     let mut ticks = interval(Duration::from_mins(1) / ships);
-    for (number, Ship { site, .. }) in (0..minutes).flat_map(|_| &fleet.ships).enumerate() {
+    for (number, Ship { site, users, .. }) in (0..minutes).flat_map(|_| &fleet.ships).enumerate() {
         ticks.tick().await;
-        site.users[0].say(&site.room(ROOMS[0]), number)?;
+        users[0].say(&site.room(ROOMS[0]), number)?;
     }
     sleep(SETTLE_TIME).await;
     Ok((total()? - before) / ships)

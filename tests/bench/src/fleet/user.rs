@@ -8,6 +8,8 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use warren_testkit::direct::DirectClient;
+use warren_testkit::node::log;
+use warren_testkit::site::Site;
 
 /// The user answers no pings, so it sends whitespace to stay connected.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(30);
@@ -53,8 +55,16 @@ impl StatusRequests {
 }
 
 /// The number of a message that [`User::say`] has sent.
-pub fn message_number(text: &str) -> Option<usize> {
+fn message_number(text: &str) -> Option<usize> {
     text.strip_prefix("Report ")?.split_once(':')?.0.parse().ok()
+}
+
+/// The sorted numbers of the messages that a site has stored in a room.
+pub async fn stored_numbers(site: &Site, room: &str) -> Result<Vec<usize>> {
+    let entries = log(room, &site.store).await?;
+    let mut numbers: Vec<_> = entries.iter().filter_map(|entry| message_number(entry.body.as_ref()?)).collect();
+    numbers.sort_unstable();
+    Ok(numbers)
 }
 
 impl User {

@@ -6,12 +6,12 @@ use anyhow::{Context, Result, ensure};
 use tokio::time::sleep;
 use warren_testkit::direct::DirectClient;
 use warren_testkit::direct::relayed::wait_for_body;
-use warren_testkit::peers::Dns;
+use warren_testkit::site::Site;
 
 use super::at_most;
 use super::reconnect::block_on;
 use crate::Bound;
-use crate::fleet::site::{Site, USERS};
+use crate::fleet::site::{self, USERS, wait_for_people};
 use crate::time::CpuSnapshot;
 
 const ACTIVE_ROOMS: usize = 20;
@@ -25,32 +25,29 @@ const TIMEOUT: Duration = Duration::from_mins(5);
 const DAILY_MESSAGES: usize = 1000;
 const CPU_ROUNDS: usize = 5;
 const SETTINGS: &str = "  archive: {maxMessages: 0}\n  limits: {messagesPerSecond: 100000, stanzasPerSecond: 100000, \
-                        bytesPerSecond: 100000000, sentBytesPerSecond: 100000000}\n";
+                        bytesPerSecond: 100000000, sentBytesPerSecond: 100000000}";
 
 struct Pair {
     hub: Site,
     ship: Site,
-    _dns: Dns,
 }
 
 impl Pair {
     async fn start(rooms: &[&str], profile: &str) -> Result<Self> {
-        let dns = Dns::start().await?;
-        let hub = Site::start("hq", rooms, dns.addr()).await?;
-        let ship = Site::start("ship", &[], dns.addr()).await?;
-        for site in [&hub, &ship] {
-            site.configure(SETTINGS).await?;
+        let mut hub = site::prepare("hq", rooms).await;
+        let mut ship = site::prepare("ship", &[]).await;
+        for site in [&mut hub, &mut ship] {
+            site.add_to_service(SETTINGS);
+            site.start().await;
         }
-        let address = format!("--address={}", hub.s2s_addr());
-        let code = hub.command(&["peer", "invite", &ship.domain(), &address, "--all-rooms", profile]).await?;
-        ship.command(&["peer", "join", code.trim()]).await?;
-        ship.wait_for_people(rooms, 0).await?;
-        Ok(Self { hub, ship, _dns: dns })
+        hub.pair(&ship, hub.ports.s2s.addr(), &format!("--all-rooms {profile}")).await;
+        wait_for_people(&ship, rooms, 0).await?;
+        Ok(Self { hub, ship })
     }
 
     /// The ship's report must contain `expected`.
     async fn audit(&self, expected: &str) -> Result<()> {
-        let report = self.ship.command(&["peer", "check", "hub"]).await?;
+        let report = self.ship.ok("peer check hub").await;
         ensure!(report.contains("✓ archives") && report.contains(expected), "{report}");
         Ok(())
     }
@@ -65,7 +62,7 @@ impl Pair {
     }
 
     async fn bytes_today(&self) -> Result<f64> {
-        let status: serde_json::Value = serde_json::from_str(&self.ship.command(&["status", "-o", "json"]).await?)?;
+        let status = self.ship.status().await;
         status["peers"][0]["link"]["today"]["bytes"].as_f64().context("the status has no bytes of the link")
     }
 
@@ -74,7 +71,7 @@ impl Pair {
         let mut users = [self.hub.login(USERS[0]).await?, self.ship.login(USERS[0]).await?];
         for (user, site) in users.iter_mut().zip([&self.hub, &self.ship]) {
             for room in rooms {
-                user.join(&site.room(room), &site.name).await?;
+                user.join(&site.room(room), site.name()).await?;
             }
         }
         Ok(users)
@@ -130,14 +127,14 @@ pub fn large_room() -> Result<Vec<Bound>> {
             for day in days.by_ref().take(CPU_ROUNDS) {
                 pair.write_day(&mut users, day).await?;
                 sleep(STATUS_DELAY).await;
-                let before = CpuSnapshot::of(&[pair.hub.pid()?])?;
+                let before = CpuSnapshot::of(&[pair.hub.node().pid()])?;
                 pair.audit("in 1 room").await?;
-                times.push(before.until(&CpuSnapshot::of(&[pair.hub.pid()?])?));
+                times.push(before.until(&CpuSnapshot::of(&[pair.hub.node().pid()])?));
             }
             times.sort();
             medians.push(times[CPU_ROUNDS / 2]);
         }
-        let store = rusqlite::Connection::open(pair.ship.store_path())?;
+        let store = rusqlite::Connection::open(pair.ship.path("rooms.db"))?;
         store.busy_timeout(TIMEOUT)?;
         ensure!(store.execute("DELETE FROM log WHERE seq = 54321", [])? == 1);
         let bytes = pair.audit_bytes("after fetching 1 message").await?;

@@ -206,19 +206,19 @@ pub fn budget() -> Result<Vec<Bound>> {
     let setup = Setup::ClocksAhead(Duration::from_secs(DAY.as_secs() - seconds % DAY.as_secs()));
     let content = noise(3_000_000, 3);
     Ok(median("Budget of 2 MB: deviation of the IP bytes in percent", 10.0, setup, Shape::FAST, async |pair| {
-        pair.set_budget("2M").await?;
+        pair.set_budget("2M").await;
         let mut users = pair.connect().await?;
         let path = pair.request_file(HUB, &mut users, "survey.bin", &content).await?;
         sleep(Duration::from_secs(30)).await;
         let received = pair.received_bytes(SHIP, &path).await?;
-        pair.restart(SHIP).await?;
+        pair.restart(SHIP).await;
         users[SHIP] = pair.join(SHIP, 0).await?;
         for site in [SHIP, HUB] {
             say(&mut users, site, "Chat continues").await?;
         }
         sleep(Duration::from_secs(15)).await;
         for site in [SHIP, HUB] {
-            let link = pair.link_status(site).await?;
+            let link = pair.link_status(site).await;
             ensure!(link["today"]["spent"] == true, "the status does not show the spent budget: {link}");
         }
         ensure!(pair.received_bytes(SHIP, &path).await? == received, "the file has continued after the restart");

@@ -1,23 +1,20 @@
 //! A hub and a ship that are paired over a shaped link.
 
-mod site;
 mod user;
 
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tempfile::TempDir;
 use tokio::time::sleep;
 use warren_test_netns::{Host, Lan, Shape, ShapedLink};
 use warren_testkit::direct::PASSWORD;
-use warren_testkit::direct::files::request_at;
-use warren_testkit::peers::{Child, Dns};
+use warren_testkit::direct::files::Response;
 use warren_testkit::real::ntfy::{Ntfy, Subscriber};
+use warren_testkit::site::{SERVICE_FILE, Site};
 
-use self::site::{HTTP_PORT, Machine};
 pub use self::user::User;
-use crate::link::sites::S2S_PORT;
+use crate::link::sites::{S2S_PORT, empty_site};
 use crate::link::users::CASTS;
 
 pub const HUB: usize = 0;
@@ -27,6 +24,8 @@ pub const TIMEOUT: Duration = Duration::from_mins(10);
 pub const ACCOUNTS: usize = 5;
 pub const PROXY_PORT: u16 = 3128;
 const ROOM: &str = "ops";
+/// These admit a whole backlog at once.
+const RATE_LIMITS: &str = "  limits: {messagesPerSecond: 10000, stanzasPerSecond: 10000, bytesPerSecond: 4000000, sentBytesPerSecond: 100000000}";
 /// The web client's join, after which the room also notifies the user while absent.
 const JOIN: &str = "<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/>\
                     <presence-on-request xmlns='urn:warren:members:0'/><stay-listed xmlns='urn:warren:members:0'/></x>";
@@ -48,31 +47,26 @@ pub enum Setup {
 }
 
 pub struct Pair {
-    nodes: [Child; 2],
-    sites: [Machine; 2],
+    sites: [Site; 2],
     pub link: ShapedLink,
     /// The start of `peer join`.
     pub joined_at: Instant,
     ntfy: Option<Ntfy>,
-    dns: Dns,
-    _dir: TempDir,
 }
 
 impl Pair {
     /// Needs root.
     pub async fn start(setup: Setup, shape: Shape) -> Result<Self> {
-        let dir = tempfile::tempdir()?;
         let lan = Lan::new()?;
-        let dns = Dns::start_at(lan.addr()).await?;
         let ntfy = if setup == Setup::Paging { Some(Ntfy::start_at(lan.addr()).await?) } else { None };
         let accounts = if setup == Setup::Paging { CASTS[HUB].nicks.len() } else { ACCOUNTS };
-        let mut hub = Machine::init(&CASTS[HUB], lan.add_host()?, dir.path(), accounts, &["--rooms", ROOM]).await?;
-        let mut ship = Machine::init(&CASTS[SHIP], lan.add_host()?, dir.path(), accounts, &[]).await?;
-        let link = ShapedLink::new([&hub.host, &ship.host], shape)?;
+        let mut hub = init(HUB, &lan, accounts, &format!("--rooms {ROOM}")).await;
+        let mut ship = init(SHIP, &lan, accounts, "").await;
+        let link = ShapedLink::new([hub.host(), ship.host()], shape)?;
         let mut flags = vec![format!("--address={}:{S2S_PORT}", link.addr(HUB))];
         match setup {
             Setup::Default => {}
-            Setup::Proxied => flags = vec![format!("--address={}", ship.addr(PROXY_PORT))],
+            Setup::Proxied => flags = vec![format!("--address={}:{PROXY_PORT}", ship.host().addr())],
             Setup::TwoAddresses => flags.push(format!("--address={}:{S2S_PORT}", link.second_addr())),
             Setup::ClocksAhead(offset) => {
                 [&mut hub, &mut ship].into_iter().try_for_each(|site| advance_clock(site, offset))?;
@@ -82,49 +76,54 @@ impl Pair {
         }
         match &ntfy {
             Some(ntfy) => {
-                ship.edit("warren.yaml", "{webPush: true}", &format!("{{ntfy: {{url: '{}'}}}}", ntfy.url()))?;
+                ship.edit(SERVICE_FILE, "{webPush: true}", &format!("{{ntfy: {{url: '{}'}}}}", ntfy.url()));
             }
             None => _ = link.change_public_addr(),
         }
-        let nodes = [hub.serve(dns.addr()).await?, ship.serve(dns.addr()).await?];
-        let invite =
-            ["peer", "invite", ship.cast.home, "--all-rooms"].into_iter().chain(flags.iter().map(String::as_str));
-        let code = hub.command(&invite.collect::<Vec<_>>()).await?;
+        hub.start().await;
+        ship.start().await;
+        let code = hub.ok(&format!("peer invite {} --all-rooms {}", ship.domain, flags.join(" "))).await;
         let joined_at = Instant::now();
-        ship.command(&["peer", "join", code.trim()]).await?;
-        Ok(Self { nodes, sites: [hub, ship], link, joined_at, ntfy, dns, _dir: dir })
+        ship.ok(&format!("peer join {code}")).await;
+        Ok(Self { sites: [hub, ship], link, joined_at, ntfy })
     }
 
     pub fn host(&self, site: usize) -> &Host {
-        &self.sites[site].host
+        self.sites[site].host()
     }
 
-    pub async fn restart(&mut self, site: usize) -> Result<()> {
-        self.sites[site].restart(&mut self.nodes[site], self.dns.addr()).await
+    pub async fn restart(&mut self, site: usize) {
+        self.sites[site].start().await;
     }
 
     /// Sets `dailyBudgetBytes` in the ship's FederationPeer.
-    pub async fn set_budget(&self, size: &str) -> Result<()> {
+    pub async fn set_budget(&self, size: &str) {
         let ship = &self.sites[SHIP];
-        ship.edit("peer-hub.yaml", "\nspec:\n", &format!("\nspec:\n  dailyBudgetBytes: {size}\n"))?;
-        ship.command(&["reload"]).await.map(drop)
+        ship.edit("peer-hub.yaml", "\nspec:\n", &format!("\nspec:\n  dailyBudgetBytes: {size}\n"));
+        ship.ok("reload").await;
     }
 
     /// The field `link` of the site's only peer in `status`.
-    pub async fn link_status(&self, site: usize) -> Result<serde_json::Value> {
-        let status: serde_json::Value =
-            serde_json::from_str(&self.sites[site].command(&["status", "-o", "json"]).await?)?;
-        Ok(status["peers"][0]["link"].clone())
+    pub async fn link_status(&self, site: usize) -> serde_json::Value {
+        self.sites[site].status().await["peers"][0]["link"].take()
+    }
+
+    /// Sends a browser's request, which must succeed.
+    async fn request(&self, site: usize, method: &str, path: &str, cookie: &str, form: &str) -> Result<Response> {
+        let origin = self.sites[site].url("");
+        let headers = [("Origin", &*origin), ("Cookie", cookie), ("Content-Type", "application/x-www-form-urlencoded")];
+        let response = self.sites[site].request(method, path, &headers, form.as_bytes()).await?;
+        ensure!(response.status < 400, "{method} {path} failed: {}", response.text());
+        Ok(response)
     }
 
     /// Turns ntfy on at a user's account page, and subscribes to the topic that it shows.
     pub async fn subscribe(&self, site: usize, user: usize) -> Result<Subscriber> {
-        let site = &self.sites[site];
-        let credentials = format!("username={}&password={PASSWORD}", site.cast.nicks[user].to_lowercase());
-        let login = site.request("POST", "/login", "", &credentials).await?;
+        let credentials = format!("username={}&password={PASSWORD}", account(site, user));
+        let login = self.request(site, "POST", "/login", "", &credentials).await?;
         let cookie = login.header("set-cookie").split(';').next().unwrap_or_default();
-        site.request("POST", "/account", cookie, "ntfy=on").await?;
-        let page = site.request("GET", "/account", cookie, "").await?.text();
+        self.request(site, "POST", "/account", cookie, "ntfy=on").await?;
+        let page = self.request(site, "GET", "/account", cookie, "").await?.text();
         let topic = page.split_once("id=\"ntfy-topic\"").and_then(|(_, rest)| rest.split(['>', '<']).nth(1));
         let ntfy = self.ntfy.as_ref().context("this setup has no ntfy server")?;
         ntfy.subscribe(topic.with_context(|| format!("the account page has no topic: {page}"))?).await
@@ -142,10 +141,9 @@ impl Pair {
 
     /// Logs a user in, and joins the room as soon as the site has it.
     pub async fn join(&self, site: usize, user: usize) -> Result<User> {
-        let site = &self.sites[site];
-        let nick = site.cast.nicks[user];
-        let room = format!("{ROOM}@rooms.{}", site.cast.home);
-        let mut client = site.login(user).await?;
+        let nick = CASTS[site].nicks[user];
+        let room = self.sites[site].room(ROOM);
+        let mut client = self.sites[site].login(&account(site, user)).await?;
         let start = Instant::now();
         let query = "<query xmlns='http://jabber.org/protocol/disco#info'/>";
         while client.iq("get", Some(&room), query).await?.attr("type") != Some("result") {
@@ -177,13 +175,10 @@ impl Pair {
         name: &str,
         content: &[u8],
     ) -> Result<(String, String)> {
-        let site = &self.sites[site];
-        let slot = site.login(0).await?.request_slot(name, content.len()).await?;
-        let response = request_at(site.addr(HTTP_PORT), "PUT", &slot.put, &[], content).await?;
-        ensure!(response.status == 201, "the upload failed: {}", response.text());
-        let url = slot.get;
+        let mut client = self.sites[site].login(&account(site, 0)).await?;
+        let url = self.sites[site].upload(&mut client, name, content).await?;
         let id = user.post(&format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")).await?;
-        let path = url.strip_prefix(&format!("https://{}", site.cast.home)).context("the file is on another host")?;
+        let path = url.strip_prefix(&self.sites[site].url("")).context("the file is on another host")?;
         Ok((id, path.to_owned()))
     }
 
@@ -196,12 +191,12 @@ impl Pair {
     }
 
     pub async fn request_original(&self, site: usize, path: &str) -> Result<()> {
-        self.sites[site].request("POST", path, "", "").await.map(drop)
+        self.request(site, "POST", path, "", "").await.map(drop)
     }
 
     /// Returns how much of a file's original the site has.
     pub async fn received_bytes(&self, site: usize, path: &str) -> Result<u64> {
-        let status = self.sites[site].request("GET", &format!("{path}?status"), "", "").await?.json()?;
+        let status = self.request(site, "GET", &format!("{path}?status"), "", "").await?.json()?;
         Ok(status["variants"]["original"]["received"].as_u64().unwrap_or(0))
     }
 
@@ -214,20 +209,32 @@ impl Pair {
             ensure!(start.elapsed() < TIMEOUT, "only {received} of {} bytes have arrived", content.len());
             sleep(Duration::from_millis(500)).await;
         }
-        ensure!(self.sites[site].request("GET", path, "", "").await?.body == content, "the copy of {path} differs");
+        ensure!(self.request(site, "GET", path, "", "").await?.body == content, "the copy of {path} differs");
         Ok(())
     }
 
     pub fn has_logged(&self, site: usize, text: &str) -> bool {
-        self.nodes[site].line_with(text).is_some()
+        self.sites[site].node().log().contains(text)
     }
 
     pub fn report(&self) -> String {
-        self.nodes.iter().map(Child::report).collect()
+        self.sites.iter().map(|site| site.node().report()).collect()
     }
 }
 
-fn advance_clock(site: &mut Machine, offset: Duration) -> Result<()> {
+fn account(site: usize, user: usize) -> String {
+    CASTS[site].nicks[user].to_lowercase()
+}
+
+async fn init(index: usize, lan: &Lan, accounts: usize, flags: &str) -> Site {
+    let site = empty_site(&CASTS[index], lan).await;
+    site.init_with_accounts(flags, &(0..accounts).map(|user| account(index, user)).collect::<Vec<_>>()).await;
+    site.add_to_service(RATE_LIMITS);
+    site.edit(SERVICE_FILE, "  clients:\n", "  clients:\n    limits: {inputBytesPerSecond: 4000000}\n");
+    site
+}
+
+fn advance_clock(site: &mut Site, offset: Duration) -> Result<()> {
     let library = format!("/usr/lib/{}-linux-gnu/faketime/libfaketimeMT.so.1", std::env::consts::ARCH);
     ensure!(Path::new(&library).is_file(), "{library} is missing: install the package libfaketime");
     site.env = vec![

@@ -7,12 +7,13 @@ use tokio::time::sleep;
 use warren_testkit::direct::DirectClient;
 use warren_testkit::direct::relayed::wait_for_body;
 use warren_testkit::node::binary;
-use warren_testkit::peers::{Dns, Proxy};
+use warren_testkit::peers::Proxy;
+use warren_testkit::site::Site;
 
 use super::at_most;
 use super::reconnect::block_on;
 use crate::Bound;
-use crate::fleet::site::{Site, USERS};
+use crate::fleet::site::{self, USERS, wait_for_people};
 use crate::time::CpuSnapshot;
 
 const MAX_RATIO: f64 = 1.1;
@@ -30,26 +31,24 @@ struct Pair {
     users: [DirectClient; 2],
     link: Proxy,
     cpu_times: Vec<Duration>,
-    _dns: Dns,
 }
 
 impl Pair {
     async fn start(binary: &'static str, flags: &[&str]) -> Result<Self> {
-        let dns = Dns::start().await?;
-        let hub = Site::start_with(binary, "hq", &["ops"], dns.addr()).await?;
-        let ship = Site::start_with(binary, "ship", &[], dns.addr()).await?;
-        let link = Proxy::start(hub.s2s_addr())?;
-        let domain = ship.domain();
-        let address = format!("--address={}", link.addr());
-        let code = hub.command(&[&["peer", "invite", &domain, &address, "--all-rooms"], flags].concat()).await?;
-        ship.command(&["peer", "join", code.trim()]).await?;
-        ship.wait_for_people(&["ops"], 0).await?;
-        let mut users = [hub.login(USERS[0]).await?, ship.login(USERS[0]).await?];
-        let sites = [hub, ship];
-        for (user, site) in users.iter_mut().zip(&sites) {
-            user.join(&site.room("ops"), &site.name).await?;
+        let mut sites = [site::prepare("hq", &["ops"]).await, site::prepare("ship", &[]).await];
+        for site in &mut sites {
+            site.binary = binary;
+            site.start().await;
         }
-        Ok(Self { sites, users, link, cpu_times: Vec::new(), _dns: dns })
+        let [hub, ship] = &sites;
+        let link = Proxy::start(hub.ports.s2s.addr())?;
+        hub.pair(ship, link.addr(), &format!("--all-rooms {}", flags.join(" "))).await;
+        wait_for_people(ship, &["ops"], 0).await?;
+        let mut users = [hub.login(USERS[0]).await?, ship.login(USERS[0]).await?];
+        for (user, site) in users.iter_mut().zip(&sites) {
+            user.join(&site.room("ops"), site.name()).await?;
+        }
+        Ok(Self { sites, users, link, cpu_times: Vec::new() })
     }
 
     fn bytes(&self) -> f64 {
@@ -58,7 +57,7 @@ impl Pair {
     }
 
     async fn talk(&mut self, round: usize) -> Result<()> {
-        let pids = [self.sites[0].pid()?, self.sites[1].pid()?];
+        let pids = self.sites.each_ref().map(|site| site.node().pid());
         let before = CpuSnapshot::of(&pids)?;
         for number in 0..MESSAGES_PER_ROUND {
             let author = usize::from(number % 2 == 1);

@@ -7,11 +7,12 @@ use anyhow::{Context, Result, ensure};
 use tokio::time::{Instant, sleep};
 use warren_testkit::direct::DirectClient;
 use warren_testkit::direct::relayed::{RelayedSites, send_urgent, wait_for_body};
-use warren_testkit::peers::{Dns, Mode, Proxy, Throttle};
+use warren_testkit::peers::{Mode, Proxy, Throttle};
+use warren_testkit::site::Site;
 
 use super::at_most;
 use crate::Bound;
-use crate::fleet::site::{Site, USERS};
+use crate::fleet::site::{self, USERS, wait_for_people};
 
 const ROOMS: usize = 300;
 const LINK_BYTES_PER_SECOND: u32 = 2400 / 8;
@@ -38,7 +39,7 @@ pub fn quiet_rooms() -> Result<Vec<Bound>> {
         let names: Vec<_> = (0..ROOMS).map(|number| format!("room{number}")).collect();
         let names: Vec<_> = names.iter().map(String::as_str).collect();
         let mut pair = Pair::start(&names).await?;
-        pair.ship.wait_for_people(&names, 0).await?;
+        wait_for_people(&pair.ship, &names, 0).await?;
         let rooms = [pair.hub.room(names[ROOMS / 2]), pair.ship.room(names[ROOMS / 2])];
         let (bytes, urgent) = pair.measure(&rooms).await?;
         Ok(vec![
@@ -57,7 +58,7 @@ pub fn quiet_conversations() -> Result<Vec<Bound>> {
         for (index, author) in USERS.into_iter().enumerate().rev() {
             let mut client = pair.ship.login(author).await?;
             for recipient in USERS.into_iter().rev() {
-                last = start_conversation(&mut client, &format!("{recipient}@{}", pair.hub.domain())).await?;
+                last = start_conversation(&mut client, &format!("{recipient}@{}", pair.hub.domain)).await?;
                 client.join(&last, author).await?;
                 client.send_groupchat(&last, "Hello").await?;
             }
@@ -110,20 +111,16 @@ struct Pair {
     /// The first user of the hub and of the ship.
     users: [DirectClient; 2],
     bystanders: Vec<DirectClient>,
-    _dns: Dns,
 }
 
 impl Pair {
     async fn start(rooms: &[&str]) -> Result<Self> {
-        let dns = Dns::start().await?;
-        let hub = Site::start("hq", rooms, dns.addr()).await?;
-        let ship = Site::start("ship", &[], dns.addr()).await?;
-        let link = Proxy::start(hub.s2s_addr())?;
-        let address = format!("--address={}", link.addr());
-        let code = hub.command(&["peer", "invite", &ship.domain(), &address, "--all-rooms", "--profile=slow"]).await?;
-        ship.command(&["peer", "join", code.trim()]).await?;
+        let hub = site::start("hq", rooms).await;
+        let ship = site::start("ship", &[]).await;
+        let link = Proxy::start(hub.ports.s2s.addr())?;
+        hub.pair(&ship, link.addr(), "--all-rooms --profile=slow").await;
         let users = [hub.login(USERS[0]).await?, ship.login(USERS[0]).await?];
-        let mut pair = Self { hub, ship, link, users, bystanders: Vec::new(), _dns: dns };
+        let mut pair = Self { hub, ship, link, users, bystanders: Vec::new() };
         pair.settle().await?;
         Ok(pair)
     }
@@ -186,15 +183,15 @@ impl Pair {
         }
         // A link on which the rooms have not reconnected would be idle too.
         for site in [&self.hub, &self.ship] {
-            let (_, metrics) = site.node.get("/metrics").await?;
+            let (_, metrics) = site.node().get("/metrics").await?;
             let peerings = metrics.lines().filter(|line| line.starts_with("warren_peerings{"));
             let unjoined: Vec<_> = peerings.filter(|line| !line.contains("joined") && !line.ends_with(" 0")).collect();
-            ensure!(unjoined.is_empty(), "{} has rooms that are not connected: {unjoined:?}", site.name);
+            ensure!(unjoined.is_empty(), "{} has rooms that are not connected: {unjoined:?}", site.name());
         }
         Ok(())
     }
 
     fn report(&self) -> String {
-        self.hub.node.report() + &self.ship.node.report()
+        self.hub.node().report() + &self.ship.node().report()
     }
 }

@@ -1,26 +1,21 @@
 //! Sites that share a room over shaped links. Each has one node, and a mock XMPP server for its users.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ffi::OsString;
-use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::path::Path;
+use std::net::{Ipv4Addr, TcpListener};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tempfile::TempDir;
 use tokio::runtime::Runtime;
-use warren_test_netns::{Host, Lan, Shape, ShapedLink};
-use warren_testkit::node::{get, program, s2s_args};
-use warren_testkit::peers::child::Program;
-use warren_testkit::peers::{Ca, Child, Dns};
+use warren_test_netns::{Lan, Shape, ShapedLink};
+use warren_testkit::peers::Ca;
+use warren_testkit::site::{SERVICE_FILE, Site};
 
 use super::users::{CASTS, Cast, Text};
 use crate::server::{Link, Tls};
 
 pub const S2S_PORT: u16 = 5269;
-pub const ADMIN_PORT: u16 = 9090;
 /// The time allowed for a step that does not involve the shaped link.
 const LOCAL_TIMEOUT: Duration = Duration::from_mins(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -59,14 +54,13 @@ impl Screen {
     }
 }
 
-struct Site {
-    node: Child,
+struct Member {
+    site: Site,
     server: Link,
     screen: Arc<Mutex<Screen>>,
-    host: Host,
 }
 
-impl Site {
+impl Member {
     fn screen(&self) -> MutexGuard<'_, Screen> {
         self.screen.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -107,55 +101,42 @@ impl Conversation {
 
 /// The upstream site (0), and the downstream sites with one link each.
 pub struct Sites {
-    members: Vec<Site>,
+    members: Vec<Member>,
     links: Vec<ShapedLink>,
     users_per_site: usize,
     messages_sent: usize,
     started_at: Instant,
-    _dns: Dns,
     runtime: Runtime,
-    _dir: TempDir,
 }
 
 impl Sites {
     /// Starts `count` nodes on empty stores. Needs root.
     pub fn start(count: usize, profile: Profile, shape: Shape) -> Result<Self> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-        let (dir, lan) = (tempfile::tempdir()?, Lan::new()?);
-        let hosts = (0..count).map(|_| lan.add_host()).collect::<Result<Vec<_>>>()?;
-        let links =
-            hosts[1..].iter().zip(0..).map(|(host, number)| ShapedLink::numbered(number, [&hosts[0], host], shape));
-        let links = links.collect::<Result<Vec<_>>>()?;
-        let ca = Ca::new(&dir.path().join("certs"))?;
-        let dns = runtime.block_on(Dns::start_at(lan.addr()))?;
-        runtime.block_on(dns.address("servers.lit", lan.addr()))?;
-        let mut sites = Vec::new();
+        let lan = Lan::new()?;
+        let sites: Vec<_> = CASTS[..count].iter().map(|cast| runtime.block_on(empty_site(cast, &lan))).collect();
+        let link_to = |(site, number): (&Site, _)| ShapedLink::numbered(number, [sites[0].host(), site.host()], shape);
+        let links = sites[1..].iter().zip(0..).map(link_to).collect::<Result<Vec<_>>>()?;
+        let ca = Ca::new(&sites[0].path("ca"))?;
+        let mut members = Vec::new();
         let mut started_at = Instant::now();
-        for (index, (host, cast)) in hosts.into_iter().zip(&CASTS).enumerate() {
+        for (index, (mut site, cast)) in sites.into_iter().zip(&CASTS).enumerate() {
             let listener = TcpListener::bind((lan.addr(), 0))?;
-            runtime.block_on(dns.srv_to("xmpps-server", cast.home, "servers.lit", &[listener.local_addr()?.port()]))?;
-            let dir = dir.path().join(cast.home);
-            std::fs::create_dir_all(dir.join("manifests"))?;
-            std::fs::write(dir.join("manifests/site.yaml"), manifests(index, profile, &links, ""))?;
+            let port = listener.local_addr()?.port();
+            runtime.block_on(site.dns.address("servers.lit", lan.addr()))?;
+            runtime.block_on(site.dns.srv_to("xmpps-server", cast.home, "servers.lit", &[port]))?;
+            site.write(SERVICE_FILE, &manifests(index, profile, &links, ""));
+            site.join_ca(&ca, cast.service);
             started_at = Instant::now();
-            let node = runtime.block_on(start_node(&host, &dir, cast, dns.addr(), Some(&ca), &[]))?;
+            runtime.block_on(site.start());
             let screen = Arc::<Mutex<Screen>>::default();
             let recorder = screen.clone();
             let record = move |text: &str| recorder.lock().unwrap_or_else(PoisonError::into_inner).record(text);
-            let node_addr = (host.addr(), S2S_PORT).into();
+            let node_addr = (site.host().addr(), S2S_PORT).into();
             let server = Link::s2s(listener, node_addr, cast.service, &Tls::new(&ca, cast.home)?, record)?;
-            sites.push(Site { node, server, screen, host });
+            members.push(Member { site, server, screen });
         }
-        Ok(Self {
-            members: sites,
-            links,
-            users_per_site: 0,
-            messages_sent: 0,
-            started_at,
-            _dns: dns,
-            runtime,
-            _dir: dir,
-        })
+        Ok(Self { members, links, users_per_site: 0, messages_sent: 0, started_at, runtime })
     }
 
     /// The link to site 1.
@@ -168,14 +149,14 @@ impl Sites {
         self.link().cut();
         // Start the acknowledgement timeout now, instead of at the next keepalive.
         self.send(0, Text::Prose)?;
-        self.runtime.block_on(wait_until_disconnected(&self.members[0].host, timeout)).with_context(|| self.report())
+        self.runtime.block_on(wait_until_disconnected(&self.members[0].site, timeout)).with_context(|| self.report())
     }
 
     /// Joins the users of all sites. Returns the time from the start of the last node until each site shows all
     /// users of the others.
     pub fn join(&mut self, users_per_site: usize, timeout: Duration) -> Result<Duration> {
         self.users_per_site = users_per_site;
-        let shows = |site: &Site, cast: &Cast| {
+        let shows = |site: &Member, cast: &Cast| {
             let screen = site.screen();
             cast.nicks[..users_per_site].iter().all(|nick| screen.nicks.contains(*nick))
         };
@@ -246,7 +227,7 @@ impl Sites {
     }
 
     fn report(&self) -> String {
-        self.members.iter().map(|site| site.node.report()).collect()
+        self.members.iter().map(|member| member.site.node().report()).collect()
     }
 }
 
@@ -319,11 +300,11 @@ spec:
 
 /// Waits until the node on `hub` has no compact connection to site 1. A fixed wait is unreliable, because the node's
 /// acknowledgement timeout grows with the measured round trip.
-pub async fn wait_until_disconnected(hub: &Host, timeout: Duration) -> Result<()> {
+pub async fn wait_until_disconnected(hub: &Site, timeout: Duration) -> Result<()> {
     let expected = format!(r#"warren_peer_link_encoding{{peer="{}",encoding="compact"}} 0"#, CASTS[1].service);
     let deadline = Instant::now() + timeout;
     loop {
-        let (_, metrics) = get((hub.addr(), ADMIN_PORT).into(), "/metrics").await?;
+        let (_, metrics) = hub.node().get("/metrics").await?;
         if metrics.lines().any(|line| line == expected) {
             return Ok(());
         }
@@ -332,38 +313,7 @@ pub async fn wait_until_disconnected(hub: &Host, timeout: Duration) -> Result<()
     }
 }
 
-pub async fn start_node(
-    host: &Host,
-    dir: &Path,
-    cast: &Cast,
-    dns: SocketAddr,
-    ca: Option<&Ca>,
-    flags: &[OsString],
-) -> Result<Child> {
-    let store = format!("sqlite:{}", dir.join("rooms.sqlite").display());
-    let mut node = program("muc-node", ["serve", "--store", &store, "--manifests"])?;
-    node.args.push(dir.join("manifests").into());
-    node.args.extend(s2s_args((Ipv4Addr::UNSPECIFIED, S2S_PORT).into(), dns, ca, cast.service)?);
-    node.args.extend_from_slice(flags);
-    serve_on(host, node).await
-}
-
-/// Starts a program in the network namespace of `host`.
-pub fn start_on(host: &Host, mut program: Program) -> Result<Child> {
-    let (nsenter, args) = host.command_prefix();
-    program.args.splice(..0, args.into_iter().chain([program.name.into()]));
-    Child::start(Program { name: nsenter, packages: "util-linux", ..program })
-}
-
-/// Runs a `muc-node serve` on `host`, and waits until it is ready.
-pub async fn serve_on(host: &Host, mut node: Program) -> Result<Child> {
-    let admin: SocketAddr = (host.addr(), ADMIN_PORT).into();
-    node.args.push(format!("--admin={admin}").into());
-    let mut node = start_on(host, node)?;
-    let deadline = Instant::now() + LOCAL_TIMEOUT;
-    while !matches!(get(admin, "/ready").await, Ok((200, _))) {
-        ensure!(node.is_alive() && Instant::now() < deadline, "the node did not become ready\n{}", node.report());
-        tokio::time::sleep(POLL_INTERVAL).await;
-    }
-    Ok(node)
+/// Prepares a site without manifests, in a network namespace of its own.
+pub async fn empty_site(cast: &Cast, lan: &Lan) -> Site {
+    Site::empty(cast.home).await.on_new_host(lan).await.for_benchmark()
 }

@@ -4,12 +4,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 use tokio::time::{Instant, sleep};
-use warren_testkit::node::log;
+use warren_testkit::site::Site;
 
 use super::chat::{Chat, file_content};
 use super::fleet::{Fleet, ROOMS};
-use super::site::Site;
-use crate::fleet::user::message_number;
+use crate::fleet::user::stored_numbers;
 use crate::{Bound, Limit};
 
 const DELIVERY_TIMEOUT: Duration = Duration::from_mins(2);
@@ -73,19 +72,19 @@ async fn count_faults(deadline: Instant, check: impl AsyncFn() -> Result<Vec<Str
 
 async fn message_faults(fleet: &Fleet, chat: &Chat, room: usize, index: usize) -> Vec<String> {
     let site = &fleet.sites[index];
-    let stored: Vec<_> = match log(&chat.rooms[room][&index], &site.store()).await {
-        Ok(entries) => entries.iter().filter_map(|entry| message_number(entry.body.as_ref()?)).collect(),
-        Err(error) => return vec![format!("{}: {error:#}", site.name)],
+    let stored = match stored_numbers(site, &chat.rooms[room][&index]).await {
+        Ok(numbers) => numbers,
+        Err(error) => return vec![format!("{}: {error:#}", site.name())],
     };
     let mut faults = Vec::new();
     for (number, message) in chat.messages.iter().enumerate() {
         let copies = stored.iter().filter(|other| **other == number).count();
         if copies != usize::from(message.room == room) {
-            faults.push(format!("{} has {copies} copies of {}", site.name, chat.describe(fleet, number)));
+            faults.push(format!("{} has {copies} copies of {}", site.name(), chat.describe(fleet, number)));
         } else if message.room == room && fleet.ships().contains(&index) {
             let times = chat.times_received(index, number);
             if times != 1 {
-                faults.push(format!("the user of {} got {} {times} times", site.name, chat.describe(fleet, number)));
+                faults.push(format!("the user of {} got {} {times} times", site.name(), chat.describe(fleet, number)));
             }
         }
     }
@@ -97,10 +96,11 @@ pub async fn missing_files(fleet: &Fleet, chat: &Chat, site: &Site) -> Result<Ve
     let mut faults = Vec::new();
     for (number, message) in chat.messages.iter().enumerate() {
         let Some(url) = &message.file_url else { continue };
-        let response = site.open(url).await?;
+        // A browser's request does not make the site fetch the file.
+        let response = site.request("GET", url, &[("Accept", "text/html")], &[]).await?;
         if response.body != file_content(number) {
             let message = chat.describe(fleet, number);
-            faults.push(format!("{} lacks the file of {message} (status {})", site.name, response.status));
+            faults.push(format!("{} lacks the file of {message} (status {})", site.name(), response.status));
         }
     }
     Ok(faults)

@@ -8,9 +8,9 @@ use futures::future::try_join_all;
 use tokio::time::{Instant, sleep, sleep_until};
 use warren_testkit::direct::DirectClient;
 use warren_testkit::direct::files::noise;
+use warren_testkit::site::Site;
 
-use super::fleet::{Fleet, HUB, ROOMS, SLOW_SHIP};
-use super::site::{self, Site};
+use super::fleet::{ACCOUNT, Fleet, HUB, ROOMS, SLOW_SHIP};
 use crate::fleet::user::User;
 use crate::fleet::wait_until;
 
@@ -69,12 +69,12 @@ impl Chat {
 
     pub async fn connect(&mut self, fleet: &Fleet, index: usize) -> Result<()> {
         let site = &fleet.sites[index];
-        let mut client = site.login().await?;
+        let mut client = site.login(ACCOUNT).await?;
         for room in ROOMS {
             wait_for_room(site, &site.room(room)).await?;
         }
         for room in self.rooms.iter().filter_map(|room| room.get(&index)) {
-            client.join(room, &site.name).await?;
+            client.join(room, site.name()).await?;
         }
         self.users.insert(index, User::new(client));
         Ok(())
@@ -137,7 +137,9 @@ impl Chat {
         for &author in authors {
             let number = self.messages.len();
             let room = number % ROOMS.len();
-            let url = fleet.sites[author].upload(&format!("{number}.bin"), &file_content(number)).await?;
+            let mut client = fleet.sites[author].login(ACCOUNT).await?;
+            let url = fleet.sites[author].upload(&mut client, &format!("{number}.bin"), &file_content(number)).await?;
+            client.close().await?;
             self.users[&author].post_file(&self.rooms[room][&author], number, &url)?;
             self.messages.push(Message { author, room, file_url: Some(url) });
         }
@@ -154,14 +156,14 @@ impl Chat {
 
     pub fn describe(&self, fleet: &Fleet, number: usize) -> String {
         let Message { author, room, .. } = self.messages[number];
-        format!("message {number} by {} in {}", fleet.sites[author].name, self.rooms[room][&author])
+        format!("message {number} by {} in {}", fleet.sites[author].name(), self.rooms[room][&author])
     }
 }
 
 /// A join would create the room if it came before the copy.
 async fn wait_for_room(site: &Site, room: &str) -> Result<()> {
     wait_until(&format!("{room} exists"), async || {
-        let exists = site.inspect(&["rooms"]).await?.contains(room);
+        let exists = site.run("rooms").await.out.contains(room);
         if !exists {
             sleep(Duration::from_secs(2)).await;
         }
@@ -176,12 +178,12 @@ async fn start_private_rooms(fleet: &Fleet, owner: usize, guest: usize) -> Resul
     for site in [here, there] {
         wait_for_room(site, &site.room(ROOMS[0])).await?;
     }
-    let invitee = site::user(&there.name);
-    let mut client = here.login().await?;
+    let invitee = format!("{ACCOUNT}@{}", there.domain);
+    let mut client = here.login(ACCOUNT).await?;
     client.send(&format!("<message type='chat' to='{invitee}'><body>Hello</body></message>")).await?;
     let conversation = conversation_with(&mut client, &invitee).await?;
     let room = here.room(USER_ROOM);
-    client.join(&room, &here.name).await?;
+    client.join(&room, here.name()).await?;
     client.send(&format!("<message to='{invitee}'><x xmlns='jabber:x:conference' jid='{room}'/></message>")).await?;
     let rooms = [
         Room::from([(owner, here.room(&conversation)), (guest, there.room(&conversation))]),

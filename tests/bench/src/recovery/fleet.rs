@@ -2,17 +2,18 @@
 
 use std::fs;
 use std::ops::Range;
-use std::path::Path;
 
 use anyhow::{Result, bail};
 use futures::{StreamExt, TryStreamExt, stream};
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use warren_testkit::peers::{Dns, Mode, Proxy};
+use warren_testkit::peers::{Mode, Proxy};
+use warren_testkit::site::{SHAREABLE, Site, room_manifest};
 
-use super::site::{Site, domain, user};
 use super::uplink::{STANDBY_HOST, Uplink};
 
+/// The only account of each site. It is declared, because a recovery restores no accounts.
+pub const ACCOUNT: &str = "watch";
 /// The hub's rooms. The last one is members-only.
 pub const ROOMS: [&str; 3] = ["bridge", "weather", "officers"];
 // Indices of `Fleet::sites`. The profiles of the further ships alternate too.
@@ -30,40 +31,39 @@ pub struct Fleet {
     pub standby_link: Proxy,
     uplinks: Vec<Uplink>,
     started: Instant,
-    /// The DNS server of the hub and the standby, which need no records.
-    _dns: Dns,
 }
 
 impl Fleet {
-    pub async fn start(dir: &Path, ships: u8) -> Result<Self> {
+    pub async fn start(ships: u8) -> Result<Self> {
         let started = Instant::now();
-        let dns = Dns::start().await?;
-        let mut hub = Site::init(dir, "hq", &["--rooms", &ROOMS[..2].join(",")], dns.addr()).await?;
-        let members = (1..=ships).map(ship_name).chain([hub.name.clone()]);
-        fs::write(hub.dir.join("officers.yaml"), members_only_room(members).to_string())?;
-        hub.start(0).await?;
+        let mut hub = init("hq", &format!("--rooms {}", ROOMS[..2].join(","))).await;
+        hub.write("officers.yaml", &members_only_room((1..=ships).map(ship_name).chain(["hq".to_owned()])));
+        hub.start().await;
         // The identity predates the pairings, so it says nothing about the other sites.
-        hub.command(&["peer", "save-identity", &dir.join("identity.yaml").to_string_lossy()]).await?;
+        hub.ok("peer save-identity identity.yaml").await;
 
-        let mut standby = Site::init(dir, "standby", &[], dns.addr()).await?;
-        standby.start(0).await?;
-        let standby_link = Proxy::start(hub.s2s.addr())?;
-        pair(&hub, &standby, &standby_link, &[&format!("--standby={STANDBY_HOST}:{}", standby.s2s.number())]).await?;
+        let mut standby = init("standby", "").await;
+        standby.start().await;
+        let standby_link = Proxy::start(hub.ports.s2s.addr())?;
+        hub.pair(&standby, standby_link.addr(), &format!("--standby={STANDBY_HOST}:{}", standby.ports.s2s.number()))
+            .await;
 
         let start_ship = async |number| {
-            let uplink = Uplink::start(number, hub.s2s.addr(), standby.s2s.addr()).await?;
-            let mut ship = Site::init(dir, &ship_name(number), &[], uplink.dns.addr()).await?;
-            ship.start(SHIP_NICENESS).await?;
-            pair(&hub, &ship, &uplink.to_hub, &["--rooms", &ROOMS.join(","), uplink.profile.flag()]).await?;
-            let manifest = format!("peer-{}.yaml", domain(&ship.name));
-            fs::copy(hub.dir.join(&manifest), standby.dir.join(&manifest))?;
+            let mut ship = init(&ship_name(number), "").await;
+            let uplink = Uplink::start(number, &ship.dns, hub.ports.s2s.addr(), standby.ports.s2s.addr()).await?;
+            ship.niceness = SHIP_NICENESS;
+            ship.start().await;
+            hub.pair(&ship, uplink.to_hub.addr(), &format!("--rooms {} {}", ROOMS.join(","), uplink.profile.flag()))
+                .await;
+            let manifest = format!("peer-{}.yaml", ship.domain);
+            standby.write(&manifest, &hub.read(&manifest));
             anyhow::Ok((ship, uplink))
         };
         let (ships, uplinks): (Vec<_>, Vec<_>) =
             stream::iter(1..=ships).map(start_ship).buffered(CONCURRENT_STARTS).try_collect().await?;
-        standby.command(&["reload"]).await?;
+        standby.ok("reload").await;
         let sites = [hub, standby].into_iter().chain(ships).collect();
-        Ok(Self { sites, standby_link, uplinks, started, _dns: dns })
+        Ok(Self { sites, standby_link, uplinks, started })
     }
 
     pub fn ships(&self) -> Range<usize> {
@@ -82,10 +82,6 @@ impl Fleet {
         self.uplinks.iter().zip(before).map(|(link, before)| Ok(u32::try_from(link.bytes() - before)?.into())).collect()
     }
 
-    pub fn commands_on_ships(&self) -> u32 {
-        self.sites[self.ships()].iter().map(|ship| ship.commands.get()).sum()
-    }
-
     pub fn announce(&self, event: &str) {
         println!("{:>4} s: {event}", self.started.elapsed().as_secs());
     }
@@ -95,24 +91,23 @@ impl Fleet {
     }
 
     /// The hub falls silent: no connection is closed or refused.
-    pub async fn destroy_hub(&mut self) -> Result<()> {
+    pub async fn destroy_hub(&mut self) {
         self.links_to_hub().for_each(|link| link.set(Mode::BlackHole));
-        self.sites[HUB].destroy().await
+        self.sites[HUB].destroy().await;
     }
 
     pub async fn rebuild_hub(&mut self) -> Result<()> {
         let hub = &mut self.sites[HUB];
-        fs::copy(hub.dir.with_file_name("identity.yaml"), hub.dir.join("identity.yaml"))?;
-        hub.add_to_service("spec:", "  identitySecretRef: {name: site-identity, key: identity}")?;
-        hub.add_to_service("spec:", "  recovery: {id: first}")?;
-        hub.start(0).await?;
+        hub.write("identity.yaml", &fs::read_to_string(hub.path("identity.yaml"))?);
+        hub.add_to_service("  identitySecretRef: {name: site-identity, key: identity}\n  recovery: {id: first}");
+        hub.start().await;
         self.links_to_hub().for_each(Proxy::heal);
         Ok(())
     }
 
     /// Describes the sources that the hub's recovery is waiting for.
     pub async fn unfinished_recovery(&self) -> Result<Option<String>> {
-        let recovery = &self.sites[HUB].status().await?["recovery"];
+        let recovery = &self.sites[HUB].status().await["recovery"];
         match recovery["state"].as_str() {
             Some("Complete") => Ok(None),
             Some("Incomplete") => bail!("the recovery is incomplete: {recovery}"),
@@ -124,21 +119,37 @@ impl Fleet {
     }
 
     /// Describes the copies of the hub's rooms that have not joined the hub.
-    pub async fn unjoined_rooms(&self) -> Result<Option<String>> {
-        let table = self.sites[HUB].inspect(&["peers", "--all"]).await?;
+    pub async fn unjoined_rooms(&self) -> Option<String> {
+        let table = self.sites[HUB].run("peers --all").await.out;
         let is_joined = |copy: &String| table.lines().any(|line| line.contains(copy) && line.contains(" Joined "));
         let copies = self.sites[STANDBY..].iter().flat_map(|site| ROOMS.map(|room| site.room(room)));
         let missing: Vec<_> = copies.filter(|copy| !is_joined(copy)).collect();
-        Ok((!missing.is_empty()).then(|| format!("these copies have not joined the hub: {}", missing.join(", "))))
+        (!missing.is_empty()).then(|| format!("these copies have not joined the hub: {}", missing.join(", ")))
     }
 
-    pub async fn save_status(&self) -> Result<()> {
-        for site in &self.sites {
-            let text = site.inspect(&["status", "--all"]).await? + &site.inspect(&["peers", "--all"]).await?;
-            fs::write(site.dir.join("status.txt"), text)?;
+    /// Keeps each site's directory, with its manifests, store, log and status.
+    pub async fn keep_evidence(&mut self) -> Result<()> {
+        for site in &mut self.sites {
+            site.dir.disable_cleanup(true);
+            println!("{} is in {}", site.name(), site.dir.path().display());
+            if site.is_running() {
+                let status = site.run("status --all").await.out + &site.run("peers --all").await.out;
+                fs::write(site.path("status.txt"), status)?;
+                fs::write(site.path("muc-node.log"), site.node().log())?;
+            }
         }
         Ok(())
     }
+}
+
+fn domain(name: &str) -> String {
+    format!("{name}.fleet.example")
+}
+
+async fn init(name: &str, flags: &str) -> Site {
+    let site = Site::empty(domain(name).leak()).await.for_benchmark();
+    site.init_with_accounts(flags, &[ACCOUNT]).await;
+    site
 }
 
 fn items(array: &Value) -> impl Iterator<Item = &Value> {
@@ -149,23 +160,9 @@ fn ship_name(number: u8) -> String {
     format!("ship{number}")
 }
 
-async fn pair(hub: &Site, site: &Site, link: &Proxy, flags: &[&str]) -> Result<()> {
-    let address = format!("--address={}", link.addr());
-    let code = hub.command(&[&["peer", "invite", &domain(&site.name), &address], flags].concat()).await?;
-    site.command(&["peer", "join", code.trim()]).await.map(drop)
-}
-
-fn members_only_room(sites: impl Iterator<Item = String>) -> Value {
-    let entries: Vec<_> = sites.map(|site| json!({"jid": user(&site), "affiliation": "Member"})).collect();
-    json!({
-        "apiVersion": "warren.chat/v1alpha1",
-        "kind": "FederatedRoom",
-        "metadata": {"name": ROOMS[2]},
-        "spec": {
-            "serviceRef": {"name": "chat"},
-            "config": {"membersOnly": true},
-            "affiliations": {"entries": entries},
-            "federation": {"jidExposure": "Real"},
-        },
-    })
+fn members_only_room(sites: impl Iterator<Item = String>) -> String {
+    let entries: Vec<_> =
+        sites.map(|site| format!("{{jid: {ACCOUNT}@{}, affiliation: Member}}", domain(&site))).collect();
+    let members = format!("config: {{membersOnly: true}}, affiliations: {{entries: [{}]}}", entries.join(", "));
+    room_manifest(ROOMS[2], &format!("{members}, {SHAREABLE}"))
 }

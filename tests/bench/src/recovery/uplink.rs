@@ -37,16 +37,14 @@ pub struct Uplink {
     pub profile: Profile,
     pub to_hub: Proxy,
     to_standby: Proxy,
-    pub dns: Dns,
 }
 
 impl Uplink {
     /// Starts the link of the ship with this number. Odd numbers get the profile `Auto`.
-    pub async fn start(number: u8, hub: SocketAddr, standby: SocketAddr) -> Result<Self> {
+    pub async fn start(number: u8, dns: &Dns, hub: SocketAddr, standby: SocketAddr) -> Result<Self> {
         let profile = if number % 2 == 1 { Profile::Auto } else { Profile::Slow };
         let to_hub = Proxy::start(hub)?;
         let to_standby = Proxy::start_at(Port::reserve_addr(([127, 0, 1, number], standby.port()).into())?, standby)?;
-        let dns = Dns::start().await?;
         dns.address(STANDBY_HOST, to_standby.addr().ip()).await?;
         let up = Throttle::new(SLOW_BYTES_PER_SECOND);
         let down = Throttle::new(SLOW_BYTES_PER_SECOND);
@@ -56,7 +54,7 @@ impl Uplink {
                 proxy.throttle(up.clone(), down.clone());
             }
         }
-        Ok(Self { profile, to_hub, to_standby, dns })
+        Ok(Self { profile, to_hub, to_standby })
     }
 
     /// The TCP payload that the ship has sent, and that it has received.

@@ -41,6 +41,7 @@ pub async fn bounds() -> Result<Vec<Bound>> {
         Ok(())
     };
     let (messages, faults) = chat_during(&browsers, resize_and_replace).await?;
+    cluster.print_warnings();
     let retries = browsers.tally().retries.clone();
     let count = faults.repeated + faults.stored_twice + faults.departures + faults.unanswered.values().sum::<u32>();
     let planned = Bound {

@@ -69,6 +69,14 @@ impl Cost {
     }
 }
 
+/// Omits the warnings about mesh sessions, which every stop causes.
+fn print_warnings(node: &DirectNode) {
+    const MAX_LINES: usize = 10;
+    let log = node.log();
+    let warnings = log.lines().filter(|line| line.contains("WARN warren_node") || line.contains("ERROR"));
+    warnings.take(MAX_LINES).for_each(|line| println!("{}: {line}", node.admin()));
+}
+
 impl Cluster {
     pub async fn start(people: u32, nodes: usize, rebalancing: Rebalancing) -> Result<Self> {
         let prepare = move || -> Result<Database> {
@@ -124,7 +132,13 @@ impl Cluster {
     pub async fn stop_oldest(&mut self) -> Result<()> {
         let mut node = self.remove_oldest()?;
         sleep(PRE_STOP_TIME).await;
-        node.stop().await
+        node.stop().await?;
+        print_warnings(&node);
+        Ok(())
+    }
+
+    pub fn print_warnings(&self) {
+        self.nodes.iter().for_each(|(node, _)| print_warnings(node));
     }
 
     /// Takes a node out of the load balancer. The caller stops it.
@@ -152,8 +166,7 @@ impl Cluster {
     }
 
     pub async fn measure<T>(&self, work: impl Future<Output = Result<T>>) -> Result<(Cost, T)> {
-        let pids = self.nodes.iter().map(|(node, _)| node.pid().with_context(|| node.report()));
-        let pids: Vec<_> = pids.collect::<Result<_>>()?;
+        let pids: Vec<_> = self.nodes.iter().map(|(node, _)| node.pid()).collect();
         let cpu_times = || -> Result<_> {
             // A backend that has just served `psql` may still be exiting.
             let database = || CpuSnapshot::of(&self.database.primary.pids()?);

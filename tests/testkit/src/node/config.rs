@@ -208,9 +208,7 @@ impl Config {
             node.env.push(("WARREN_HTTP", "off".into()));
         }
         if let Some(host) = &self.host {
-            let (nsenter, args) = host.command_prefix();
-            node.args.splice(..0, args.into_iter().chain([node.name.into()]));
-            (node.name, node.packages) = (nsenter, "util-linux");
+            node = node.on(host);
         }
         Ok(node)
     }

@@ -2,14 +2,16 @@
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
+use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use tokio::time::{Instant, sleep};
 
-use super::get;
+use super::{binary, get, program};
 use crate::peers::Child;
 use crate::peers::child::Program;
+use crate::poll::LONG_TIMEOUT;
 
 /// The time allowed from process start to readiness. It is generous because of busy machines.
 pub const READY_TIMEOUT: Duration = Duration::from_secs(40);
@@ -18,11 +20,12 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 /// The number of earlier runs whose output a failure report includes.
 const MAX_PREVIOUS_REPORTS: usize = 3;
 
-/// A node with an admin listener. It is killed when this value is dropped, or when the test process ends.
+/// A running node. It is killed when this value is dropped, or when the test process ends.
 #[derive(Debug)]
 pub struct NodeProcess {
     child: Child,
-    admin: SocketAddr,
+    /// `None` if the node has chosen the port itself.
+    admin: Option<SocketAddr>,
     /// The last output of each earlier run, newest first.
     previous_reports: VecDeque<String>,
 }
@@ -35,9 +38,20 @@ impl NodeProcess {
 
     /// Like [`Self::start`], for a site that needs longer.
     pub async fn start_within(timeout: Duration, program: Program, admin: SocketAddr) -> Result<Self> {
-        let mut process = Self { child: Child::start(program)?, admin, previous_reports: VecDeque::new() };
+        let mut process = Self { child: Child::start(program)?, admin: Some(admin), previous_reports: VecDeque::new() };
         process.wait_until_ready(timeout).await?;
         Ok(process)
+    }
+
+    /// Starts this build without waiting, for a test of the start itself.
+    pub fn spawn(args: &[String]) -> Self {
+        Self::spawn_with(binary().expect("muc-node is built"), args)
+    }
+
+    /// Like [`Self::spawn`], with another `muc-node`, such as that of an earlier release.
+    pub fn spawn_with(binary: &'static str, args: &[String]) -> Self {
+        let child = program("muc-node", args).and_then(|program| Child::start(Program { name: binary, ..program }));
+        Self { child: child.expect("muc-node starts"), admin: None, previous_reports: VecDeque::new() }
     }
 
     /// Replaces a process that has ended, and waits until the new one is ready.
@@ -69,12 +83,68 @@ impl NodeProcess {
 
     /// The address of the admin listener.
     pub fn admin(&self) -> SocketAddr {
-        self.admin
+        self.admin.expect("a node that was spawned announces its address: use wait_for_admin")
     }
 
-    /// The process id, while the node is running.
-    pub fn pid(&self) -> Option<u32> {
-        self.child.pid()
+    /// Waits until the node logs the address of its admin listener.
+    pub async fn wait_for_admin(&self) -> SocketAddr {
+        let line = self.wait_for_log("the admin listener is up").await;
+        let addr = line.split("\"addr\":\"").nth(1).and_then(|rest| rest.split('"').next()?.parse().ok());
+        addr.unwrap_or_else(|| panic!("no address in {line}"))
+    }
+
+    /// Waits for a log line that contains `text`, and returns it.
+    pub async fn wait_for_log(&self, text: &str) -> String {
+        let deadline = Instant::now() + LONG_TIMEOUT;
+        loop {
+            if let Some(line) = self.child.line_with(text) {
+                return line;
+            }
+            assert!(Instant::now() < deadline, "the node never logged {text:?}:\n{}", self.log());
+            sleep(Duration::from_millis(5)).await;
+        }
+    }
+
+    /// The retained output of this run.
+    pub fn log(&self) -> String {
+        self.child.log()
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.child.pid().unwrap_or_else(|| panic!("the node has exited\n{}", self.report()))
+    }
+
+    /// Sends a signal, such as "HUP".
+    pub fn signal(&self, name: &str) {
+        self.child.signal(name).expect("the node is running");
+    }
+
+    pub async fn wait_for_exit(&mut self) -> ExitStatus {
+        let status = self.child.wait(STOP_TIMEOUT).await.unwrap_or_else(|error| panic!("{error:#}"));
+        // Give the log reader time to collect the last lines.
+        sleep(Duration::from_millis(50)).await;
+        status
+    }
+
+    /// Waits until the process has installed its SIGTERM handler.
+    pub async fn wait_for_signal_handler(&self) {
+        const SIGTERM_BIT: u64 = 1 << 14;
+        let deadline = Instant::now() + READY_TIMEOUT;
+        loop {
+            let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).unwrap_or_default();
+            let mask =
+                status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigCgt:")?.trim(), 16).ok());
+            if mask.is_some_and(|mask| mask & SIGTERM_BIT != 0) {
+                return;
+            }
+            assert!(Instant::now() < deadline, "no handler for SIGTERM");
+            sleep(Duration::from_millis(1)).await;
+        }
+    }
+
+    /// The resident set size of the process.
+    pub fn resident_bytes(&self) -> u64 {
+        self.child.resident().expect("the node is running")
     }
 
     /// See [`Child::cpu_time`].
@@ -92,6 +162,11 @@ impl NodeProcess {
         self.child.kill().await
     }
 
+    /// Like [`Self::kill9`], for a node that is not restarted.
+    pub async fn kill(mut self) {
+        self.kill9().await.expect("the node is running");
+    }
+
     /// Sends SIGTERM, and fails unless the node exits with status 0 in time.
     pub async fn stop(&mut self) -> Result<()> {
         self.child.signal("TERM")?;
@@ -102,7 +177,7 @@ impl NodeProcess {
 
     /// Sends a GET request to the admin listener, and returns the status and body.
     pub async fn get(&self, path: &str) -> Result<(u16, String)> {
-        get(self.admin, path).await
+        get(self.admin(), path).await
     }
 
     /// Whether `/ready` reports success.

@@ -18,6 +18,7 @@ use tokio::{
     runtime::Handle,
     time::{Instant, sleep, timeout},
 };
+use warren_test_netns::Host;
 
 /// The time that a process has to act on SIGSTOP.
 const STOP_SIGNAL_TIMEOUT: Duration = Duration::from_secs(20);
@@ -43,6 +44,22 @@ pub struct Program {
     pub env: Vec<(&'static str, OsString)>,
     /// The log files whose last lines a failure report includes.
     pub logs: Vec<PathBuf>,
+}
+
+impl Program {
+    /// Runs the program through a launcher that replaces itself with it, such as `nice`.
+    #[must_use]
+    pub fn through(mut self, launcher: &'static str, args: impl IntoIterator<Item: Into<OsString>>) -> Self {
+        self.args.splice(..0, args.into_iter().map(Into::into).chain([self.name.into()]));
+        Self { name: launcher, packages: "coreutils util-linux", ..self }
+    }
+
+    /// Runs the program in the network namespace of `host`.
+    #[must_use]
+    pub fn on(self, host: &Host) -> Self {
+        let (nsenter, args) = host.command_prefix();
+        self.through(nsenter, args)
+    }
 }
 
 /// A running process. It is killed when this value is dropped, or when the parent process ends for any reason.

@@ -5,10 +5,10 @@ mod system;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use warren_testkit::direct::{files, read_archive};
+use warren_testkit::site::{Fleet, HUB, SERVICE_FILE, Site};
 
 use super::{DOMAINS, RECOVER, RESTORE, SAVE, SHIP, block, commands, follow, pair_again, talk};
 use crate::common::TIMEOUT;
-use crate::site::{Fleet, HUB, SERVICE_FILE, Site};
 
 const FILE_BYTES: usize = 6000;
 

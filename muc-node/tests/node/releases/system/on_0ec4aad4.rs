@@ -2,12 +2,12 @@
 
 use anyhow::Result;
 use warren_testkit::node::binary;
+use warren_testkit::site::{Fleet, HUB};
 
 use super::super::people::PeopleFixture;
 use super::previous_binary;
 use crate::pairing::access::marked;
 use crate::pairing::all_sites::add_to_all_lists;
-use crate::site::{Fleet, HUB};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the binary of 0ec4aad4 in WARREN_PREVIOUS_BINARY; run `make test-upgrade RELEASE=0ec4aad4`"]

@@ -3,10 +3,10 @@
 use anyhow::{Context, Result, ensure};
 use warren_test_postgres::Server;
 use warren_testkit::node::binary;
+use warren_testkit::site::{Fleet, HUB, SERVICE_FILE, Site};
 
 use super::previous_binary;
 use super::since_f0494a09::{SHIP, SHIP_MANIFEST};
-use crate::site::{Fleet, HUB, SERVICE_FILE, Site};
 use crate::web::urgent_push;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

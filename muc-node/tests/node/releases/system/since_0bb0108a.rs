@@ -5,6 +5,7 @@ use anyhow::Result;
 use warren_test_postgres::Server;
 use warren_testkit::direct::{DirectConfig, DirectNode};
 use warren_testkit::node::binary;
+use warren_testkit::site::{Fleet, HUB};
 
 use super::super::audited::AuditedFixture;
 use super::super::fixture::Fixture;
@@ -16,7 +17,6 @@ use super::{both_orders, check_mixed_federation, previous_binary};
 use crate::account_items::{DISPLAYED, publish, subscriber};
 use crate::accounts::expect_text;
 use crate::common::retry;
-use crate::site::{Fleet, HUB};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs the previous release's binary in WARREN_PREVIOUS_BINARY; run `make test-upgrade`"]

@@ -3,13 +3,13 @@
 
 use anyhow::Result;
 use warren_test_postgres::Server;
+use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::super::fixture::Fixture;
 use super::super::paired::PairedFixture;
 use super::super::people::PeopleFixture;
 use super::since_f0494a09::SHIP;
 use super::{both_orders, check_mixed_federation, previous_binary};
-use crate::site::{Fleet, HUB, Site};
 use crate::web::urgent_push;
 
 const STANDBY: usize = 2;

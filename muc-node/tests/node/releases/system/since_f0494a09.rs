@@ -4,13 +4,13 @@ use anyhow::{Context, Result, ensure};
 use warren_test_postgres::Server;
 use warren_testkit::direct::{DirectClient, files, read_archive};
 use warren_testkit::node::binary;
+use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::super::fixture::Fixture;
 use super::super::paired::{PairedFixture, user};
 use super::{check_mixed_federation, previous_binary};
 use crate::common::LONG_TIMEOUT;
 use crate::pairing::survival::{conversation_with, write};
-use crate::site::{Fleet, HUB, Site};
 
 pub const SHIP: usize = 1;
 pub const SHIP_MANIFEST: &str = "peer-ship.fleet.example.yaml";

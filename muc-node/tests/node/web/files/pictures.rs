@@ -116,7 +116,7 @@ async fn enormous_image_is_refused_and_leaves_nothing() -> Result<()> {
 #[tokio::test]
 async fn photograph_of_48_megapixels_gets_its_variants_within_100_megabytes() -> Result<()> {
     let mut site = Site::start("").await?;
-    let status = format!("/proc/{}/status", site.node.pid().unwrap());
+    let status = format!("/proc/{}/status", site.node.pid());
     let peak_kib = || -> u64 {
         let text = std::fs::read_to_string(&status).unwrap();
         text.split("VmHWM:").nth(1).unwrap().split_whitespace().next().unwrap().parse().unwrap()

@@ -8,11 +8,11 @@ use warren_testkit::direct::DirectClient;
 use warren_testkit::direct::files::{self, noise};
 use warren_testkit::peers::Throttle;
 use warren_testkit::peers::xml::body_of;
+use warren_testkit::site::Fleet;
 use warren_xmpp::ns;
 
 use super::{assert_contains, assert_refused};
 use crate::common::{TIMEOUT, eventually};
-use crate::site::Fleet;
 
 const DOMAINS: [&str; 2] = ["hub.lit", "ship.lit"];
 const DINO: &[(&str, &str)] = &[("User-Agent", "Dino/0.5")];

@@ -12,7 +12,7 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::peers::{Ca, Port};
 
 use super::harness::{Balancer, SCREENSHOTS, Script};
-use crate::common::{Node, TIMEOUT, run};
+use crate::common::{NodeProcess, TIMEOUT, run};
 use crate::web::client::{Xmpp, http, submit};
 use crate::web::site::{await_ready, serve_args};
 
@@ -25,9 +25,9 @@ const WEBHOOK_TOKEN: &str = "0123456789abcdef";
 struct World {
     provider: Script,
     issuer: String,
-    nodes: Vec<(Node, Port)>,
+    nodes: Vec<(NodeProcess, Port)>,
     balancer: Balancer,
-    peer: (Node, Port),
+    peer: (NodeProcess, Port),
     dir: TempDir,
     _ports: [Port; 4],
     _postgres: Server,
@@ -100,13 +100,13 @@ impl World {
                 ["--mesh=127.0.0.1:0", "--mesh-plaintext", "--name", name, "--token-key", &key].map(str::to_owned),
             );
             args.extend([format!("--s2s=127.0.0.1:{s2s}"), format!("--socket={path}/{name}.sock")]);
-            let node = Node::start(&args);
+            let node = NodeProcess::spawn(&args);
             await_ready(&node, port.addr()).await;
             nodes.push((node, port));
         }
         let mut args = serve_args(&ship, &format!("sqlite:{path}/ship.db"), peer_http.addr());
         args.push(format!("--s2s=127.0.0.1:{peer_s2s}"));
-        let peer = (Node::start(&args), peer_http);
+        let peer = (NodeProcess::spawn(&args), peer_http);
         await_ready(&peer.0, peer.1.addr()).await;
         Self { provider, issuer, nodes, balancer, peer, dir, _ports: ports, _postgres: postgres }
     }

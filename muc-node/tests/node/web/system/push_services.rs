@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 use warren_testkit::peers::Ca;
 use warren_testkit::real::ntfy::Ntfy;
+use warren_testkit::site::SERVICE_FILE;
 
 use super::harness::Script;
 use crate::common::TIMEOUT;
-use crate::site::SERVICE_FILE;
 use crate::web::push_services::{BRIDGE, PushSite};
 
 const TEXT: &str = "Bremse ausgefallen: Öl \"leer\" 🚢";

@@ -1,86 +1,33 @@
 //! A hub and a ship that store files and share a room over a shaped link. Each has one direct user.
 
-use std::ffi::OsString;
-use std::net::SocketAddr;
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tempfile::TempDir;
 use tokio::time::sleep;
-use warren_test_netns::{Host, Lan, Shape, ShapedLink, Traffic};
-use warren_testkit::direct::files::{Response, request_at};
-use warren_testkit::direct::{Connector, DirectClient, PASSWORD};
-use warren_testkit::peers::{Ca, Child, Dns};
+use warren_test_netns::{Lan, Shape, ShapedLink, Traffic};
+use warren_testkit::direct::DirectClient;
+use warren_testkit::peers::Ca;
+use warren_testkit::site::{SERVICE_FILE, Site};
 
-use crate::link::sites::{Profile, manifests, start_node, wait_until_disconnected};
-use crate::link::users::{CASTS, Cast, SENTENCES};
+use crate::link::paired::{HUB, SHIP};
+use crate::link::sites::{Profile, empty_site, manifests, wait_until_disconnected};
+use crate::link::users::{CASTS, SENTENCES};
 
-const C2S_PORT: u16 = 5222;
-const HTTP_PORT: u16 = 5280;
 const USER: &str = "watch";
 /// The time allowed for the rooms to connect, and for a transfer to make progress.
 const TIMEOUT: Duration = Duration::from_mins(5);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What remains of a site when its node is killed.
-struct Machine {
-    cast: &'static Cast,
-    host: Host,
-    dir: PathBuf,
+fn room(site: usize) -> String {
+    format!("{}@{}", CASTS[site].room, CASTS[site].service)
 }
 
-impl Machine {
-    fn new(index: usize, host: Host, dir: &TempDir, profile: Profile, link: &ShapedLink) -> Result<Self> {
-        let cast = &CASTS[index];
-        let home = cast.home;
-        let dir = dir.path().join(home);
-        let service = format!(
-            "  files: {{enabled: true}}
-  clients: {{domain: {home}, publicUrl: 'https://{home}', requireTls: false, accountsSecretRef: {{name: crew, key: crew}}}}
----
-apiVersion: v1
-kind: Secret
-metadata: {{name: crew}}
-stringData: {{crew: '{USER}:{PASSWORD}'}}
-"
-        );
-        std::fs::create_dir_all(dir.join("manifests"))?;
-        std::fs::write(
-            dir.join("manifests/site.yaml"),
-            manifests(index, profile, std::slice::from_ref(link), &service),
-        )?;
-        Ok(Self { cast, host, dir })
-    }
-
-    fn addr(&self, port: u16) -> SocketAddr {
-        (self.host.addr(), port).into()
-    }
-
-    fn room(&self) -> String {
-        format!("{}@{}", self.cast.room, self.cast.service)
-    }
-
-    async fn start(&self, dns: &Dns, ca: &Ca) -> Result<Running> {
-        let flags = [format!("--c2s={}", self.addr(C2S_PORT)), format!("--http={}", self.addr(HTTP_PORT))];
-        let node =
-            start_node(&self.host, &self.dir, self.cast, dns.addr(), Some(ca), &flags.map(OsString::from)).await?;
-        let connector = Connector::plain(self.addr(C2S_PORT), self.cast.home);
-        let mut user = connector.login(USER, PASSWORD).await.with_context(|| node.report())?;
-        user.join(&self.room(), self.cast.nicks[0]).await?;
-        Ok(Running { node, user })
-    }
-
-    /// Sends the request for any site's file `url` to this site, as its reverse proxy would.
-    async fn request(&self, method: &str, url: &str, body: &[u8]) -> Result<Response> {
-        let path = url.splitn(4, '/').last().unwrap_or_default();
-        request_at(self.addr(HTTP_PORT), method, &format!("https://{}/{path}", self.cast.home), &[], body).await
-    }
-}
-
-struct Running {
-    node: Child,
-    user: DirectClient,
+/// Starts the node, and returns its user in the room.
+async fn start(site: &mut Site, index: usize) -> Result<DirectClient> {
+    site.start().await;
+    let mut user = site.login(USER).await.with_context(|| site.node().report())?;
+    user.join(&room(index), CASTS[index].nicks[0]).await?;
+    Ok(user)
 }
 
 /// A file that the hub's user has posted.
@@ -91,32 +38,32 @@ pub struct Posted {
 }
 
 pub struct Pair {
-    hub: Running,
-    ship: Running,
+    sites: [Site; 2],
+    users: [DirectClient; 2],
     pub link: ShapedLink,
-    hub_machine: Machine,
-    ship_machine: Machine,
     messages_sent: usize,
-    dns: Dns,
-    ca: Ca,
-    _dir: TempDir,
 }
 
 impl Pair {
     /// Returns once a message has crossed the link. Needs root.
     pub async fn start(profile: Profile, shape: Shape) -> Result<Self> {
-        let dir = tempfile::tempdir()?;
         let lan = Lan::new()?;
-        let hub_host = lan.add_host()?;
-        let ship_host = lan.add_host()?;
-        let link = ShapedLink::new([&hub_host, &ship_host], shape)?;
-        let ca = Ca::new(&dir.path().join("certs"))?;
-        let dns = Dns::start_at(lan.addr()).await?;
-        let hub_machine = Machine::new(0, hub_host, &dir, profile, &link)?;
-        let ship_machine = Machine::new(1, ship_host, &dir, profile, &link)?;
-        let hub = hub_machine.start(&dns, &ca).await?;
-        let ship = ship_machine.start(&dns, &ca).await?;
-        let mut pair = Self { hub, ship, link, hub_machine, ship_machine, messages_sent: 0, dns, ca, _dir: dir };
+        let mut sites = [empty_site(&CASTS[HUB], &lan).await, empty_site(&CASTS[SHIP], &lan).await];
+        let link = ShapedLink::new(sites.each_ref().map(Site::host), shape)?;
+        let ca = Ca::new(&sites[HUB].path("ca"))?;
+        for (index, site) in sites.iter_mut().enumerate() {
+            let service = format!(
+                "  files: {{enabled: true}}\n  clients: {{domain: {}, publicUrl: '{}', requireTls: false, \
+                 accountsSecretRef: {{name: accounts, key: all}}}}\n",
+                site.domain,
+                site.url("")
+            );
+            site.write(SERVICE_FILE, &manifests(index, profile, std::slice::from_ref(&link), &service));
+            site.declare_accounts(&[USER]);
+            site.join_ca(&ca, CASTS[index].service);
+        }
+        let users = [start(&mut sites[HUB], HUB).await?, start(&mut sites[SHIP], SHIP).await?];
+        let mut pair = Self { sites, users, link, messages_sent: 0 };
         // The first message is part of the catch-up, and the second one is live.
         for _ in 0..2 {
             pair.chat().await.with_context(|| pair.report())?;
@@ -128,14 +75,14 @@ impl Pair {
     pub async fn interrupt_link(&self, minimum: Duration) -> Result<()> {
         self.link.cut();
         sleep(minimum).await;
-        wait_until_disconnected(&self.hub_machine.host, TIMEOUT).await?;
+        wait_until_disconnected(&self.sites[HUB], TIMEOUT).await?;
         self.link.restore();
         Ok(())
     }
 
     pub async fn kill_and_restart_ship(&mut self) -> Result<()> {
-        self.ship.node.kill().await?;
-        self.ship = self.ship_machine.start(&self.dns, &self.ca).await?;
+        self.sites[SHIP].kill().await;
+        self.users[SHIP] = start(&mut self.sites[SHIP], SHIP).await?;
         Ok(())
     }
 
@@ -144,25 +91,23 @@ impl Pair {
         let body = SENTENCES[self.messages_sent % SENTENCES.len()];
         self.messages_sent += 1;
         let start = Instant::now();
-        self.hub.user.send_groupchat(&self.hub_machine.room(), body).await?;
-        while let Err(error) = self.ship.user.expect_body(body).await {
-            ensure!(start.elapsed() < TIMEOUT && !self.ship.user.is_ended(), error);
+        self.users[HUB].send_groupchat(&room(HUB), body).await?;
+        while let Err(error) = self.users[SHIP].expect_body(body).await {
+            ensure!(start.elapsed() < TIMEOUT && !self.users[SHIP].is_ended(), error);
             self.keep_alive().await?;
         }
         Ok(start.elapsed())
     }
 
     async fn keep_alive(&mut self) -> Result<()> {
-        self.hub.user.send(" ").await?;
-        self.ship.user.send(" ").await
+        self.users[HUB].send(" ").await?;
+        self.users[SHIP].send(" ").await
     }
 
     pub async fn post(&mut self, name: &str, content: &[u8]) -> Result<Posted> {
-        let slot = self.hub.user.request_slot(name, content.len()).await?;
-        let response = self.hub_machine.request("PUT", &slot.put, content).await?;
-        ensure!(response.status == 201, "the upload failed: {}", response.text());
-        let posted = Posted { url: slot.get, at: Instant::now(), traffic_before: self.link.traffic() };
-        self.hub.user.post_file(&self.hub_machine.room(), &posted.url).await?;
+        let url = self.sites[HUB].upload(&mut self.users[HUB], name, content).await?;
+        let posted = Posted { url, at: Instant::now(), traffic_before: self.link.traffic() };
+        self.users[HUB].post_file(&room(HUB), &posted.url).await?;
         Ok(posted)
     }
 
@@ -171,7 +116,7 @@ impl Pair {
         let mut received = 0;
         let mut progress_at = Instant::now();
         loop {
-            let response = self.ship_machine.request("GET", &format!("{}?status", file.url), &[]).await?;
+            let response = self.sites[SHIP].request("GET", &format!("{}?status", file.url), &[], &[]).await?;
             if response.status == 200 {
                 let status = response.json()?;
                 let progress = &status["variants"][variant];
@@ -193,13 +138,13 @@ impl Pair {
     pub async fn download(&mut self, file: &Posted, variant: &str) -> Result<Vec<u8>> {
         self.wait_for(file, variant, u64::MAX).await?;
         let url = if variant == "original" { file.url.clone() } else { format!("{}?variant={variant}", file.url) };
-        let response = self.ship_machine.request("GET", &url, &[]).await?;
+        let response = self.sites[SHIP].request("GET", &url, &[], &[]).await?;
         ensure!(response.status == 200, "the download failed: {}", response.text());
         Ok(response.body)
     }
 
     pub fn report(&self) -> String {
-        self.hub.node.report() + &self.ship.node.report()
+        self.sites.iter().map(|site| site.node().report()).collect()
     }
 }
 

@@ -15,7 +15,6 @@ use warren_testkit::peers::child::Program;
 
 use super::{Chat, Inbox, Network, Settings};
 use crate::link::paired::{ACCOUNTS, HUB, SHIP};
-use crate::link::sites::start_on;
 use crate::link::users::CASTS;
 
 const CLIENT_PORT: u16 = 6667;
@@ -79,10 +78,8 @@ fn start_server(network: &Network, site: usize, settings: Settings) -> Result<Ch
     let file = network.dir.path().join(format!("{name}.conf"));
     fs::write(&file, config)?;
     let args = vec!["--nodaemon".into(), "--config".into(), file.into()];
-    start_on(
-        &network.hosts[site],
-        Program { name: "ngircd", packages: "ngircd", args, env: Vec::new(), logs: Vec::new() },
-    )
+    let program = Program { name: "ngircd", packages: "ngircd", args, env: Vec::new(), logs: Vec::new() };
+    Child::start(program.on(&network.hosts[site]))
 }
 
 impl User {

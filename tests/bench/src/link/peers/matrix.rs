@@ -16,7 +16,6 @@ use warren_testkit::peers::child::Program;
 
 use super::{Chat, Inbox, Network, Settings};
 use crate::link::paired::{ACCOUNTS, HUB, SHIP};
-use crate::link::sites::start_on;
 use crate::link::users::CASTS;
 
 /// Names the Python interpreter that has the package `matrix-synapse`.
@@ -119,7 +118,7 @@ fn start_server(network: &Network, site: usize, settings: Settings) -> Result<Ch
     fs::write(&file, config.to_string())?;
     let args = vec!["-m".into(), "synapse.app.homeserver".into(), "--config-path".into(), file.into()];
     let program = Program { name: python.leak(), packages: "python3-venv", args, env: Vec::new(), logs: Vec::new() };
-    start_on(&network.hosts[site], program)
+    Child::start(program.on(&network.hosts[site]))
 }
 
 impl User {

@@ -7,12 +7,12 @@ use warren_test_postgres::Server;
 use warren_testkit::direct::DirectClient;
 use warren_testkit::node::binary;
 use warren_testkit::peers::Throttle;
+use warren_testkit::site::{Fleet, HUB, SHAREABLE};
 use warren_xmpp::ns;
 
 use super::super::{DOMAINS, RECOVER, SAVE, SHIP, declare_identity, follow};
 use super::{archive, check_file, declare_recovery, result, share_file};
 use crate::common::LONG_TIMEOUT;
-use crate::site::{Fleet, HUB, SHAREABLE};
 
 const LINK_BYTES_PER_SECOND: u32 = 9600 / 8;
 const MAX_CHAT_DELAY: Duration = Duration::from_secs(8);

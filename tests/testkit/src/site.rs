@@ -1,24 +1,30 @@
 //! The fixture for sites that run as processes. A [`Site`] is set up with `init` and administered with commands, as a
 //! user would do it. A [`Fleet`] connects several sites through links that a test can cut.
 //!
-//! A site uses neither TLS for users nor real DNS. A failed test shows the end of each node's log.
+//! A site is on loopback, or in a network namespace for a shaped link. It uses neither TLS for users nor real DNS. A
+//! failed test shows the end of each node's log.
+
+#![allow(clippy::unwrap_used, reason = "a panic is how a test fails")]
 
 mod commands;
 mod fleet;
+mod pairing;
+mod users;
 
 use std::ffi::OsString;
 use std::fs;
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use anyhow::Result;
 use tempfile::TempDir;
-use warren_testkit::direct::{Connector, DirectClient, PASSWORD};
-use warren_testkit::node::binary;
-use warren_testkit::peers::{Dns, Port};
+use warren_test_netns::{Host, Lan};
 
 pub use self::fleet::{Fleet, HUB};
-use crate::common::Node;
+use crate::direct::PASSWORD;
+use crate::node::{NodeProcess, binary, program};
+use crate::peers::child::Program;
+use crate::peers::{Ca, Dns, Port};
+use crate::poll::LONG_TIMEOUT;
 
 /// The manifest file with the MucService.
 pub const SERVICE_FILE: &str = "warren.yaml";
@@ -28,8 +34,11 @@ const SOCKET_FILE: &str = "admin.sock";
 
 /// A directory with manifests and a store, and the nodes that run on it. A changed field applies from the next start.
 pub struct Site {
-    node: Option<Node>,
-    second_node: Option<(Node, Ports)>,
+    node: Option<NodeProcess>,
+    further_nodes: Vec<(NodeProcess, Ports)>,
+    /// The network namespace of the nodes and the commands.
+    host: Option<Host>,
+    is_benchmark: bool,
     /// The domain of the users. The rooms are at its subdomain `rooms`.
     pub domain: &'static str,
     /// The `muc-node` for the node and the commands, such as that of an earlier release.
@@ -40,6 +49,8 @@ pub struct Site {
     /// Further flags of `serve`. One of the form `--NAME=VALUE` replaces the fixture's flag of that name.
     pub flags: Vec<String>,
     pub env: Vec<(&'static str, OsString)>,
+    /// The nodes' value for `nice`.
+    pub niceness: u8,
     /// The ports of the first node.
     pub ports: Ports,
     pub dns: Dns,
@@ -76,38 +87,56 @@ impl Site {
         fs::create_dir(dir.path().join("manifests")).unwrap();
         Self {
             node: None,
-            second_node: None,
+            further_nodes: Vec::new(),
+            host: None,
+            is_benchmark: false,
             domain,
             binary: binary().unwrap(),
             store: format!("sqlite:{}/rooms.db", dir.path().display()),
             password: PASSWORD.to_owned(),
             flags: Vec::new(),
             env: Vec::new(),
+            niceness: 0,
             ports: Ports::reserve(),
             dns: Dns::start().await.unwrap(),
             dir,
         }
     }
 
+    /// Moves an empty site to a new host of `lan`, where it accepts other sites on the default port. Needs root.
+    pub async fn on_new_host(mut self, lan: &Lan) -> Self {
+        self.host = Some(lan.add_host().unwrap());
+        self.dns = Dns::start_at(lan.addr()).await.unwrap();
+        self
+    }
+
+    /// Keeps the default delays between connection attempts, and shows the log only after a panic.
+    #[must_use]
+    pub fn for_benchmark(mut self) -> Self {
+        self.is_benchmark = true;
+        self
+    }
+
     /// Prepares a site with the manifests of `init`, and the account `alice`. The account is declared in a Secret, so
     /// it survives the loss of the store.
     pub async fn new(domain: &'static str) -> Self {
         let site = Self::empty(domain).await;
-        site.init_with_alice().await;
+        site.init_with_accounts("", &["alice"]).await;
         site
     }
 
-    async fn init_with_alice(&self) {
-        self.init("").await;
+    /// Like [`Self::init`], and declares these accounts in a Secret.
+    pub async fn init_with_accounts(&self, flags: &str, names: &[impl AsRef<str>]) {
+        self.init(flags).await;
         self.edit(SERVICE_FILE, "  clients:\n", "  clients:\n    accountsSecretRef: {name: accounts, key: all}\n");
-        self.declare_accounts(&["alice"]);
+        self.declare_accounts(names);
     }
 
     /// Switches a site of [`Self::new`] to an earlier release, with the MucService that its `init` writes.
     pub async fn use_release(&mut self, binary: &'static str) {
         self.binary = binary;
         fs::rename(self.path("manifests"), self.path("kept")).unwrap();
-        self.init_with_alice().await;
+        self.init_with_accounts("", &["alice"]).await;
         fs::write(self.path("kept").join(SERVICE_FILE), self.read(SERVICE_FILE)).unwrap();
         fs::remove_dir_all(self.path("manifests")).unwrap();
         fs::rename(self.path("kept"), self.path("manifests")).unwrap();
@@ -140,7 +169,16 @@ impl Site {
     }
 
     pub fn url(&self, path: &str) -> String {
-        format!("http://{}{path}", self.ports.http.addr())
+        format!("http://{}{path}", self.addr(&self.ports.http))
+    }
+
+    /// The address of a listener. A port that is reserved on loopback is free on the site's own host too.
+    pub fn addr(&self, port: &Port) -> SocketAddr {
+        self.host.as_ref().map_or(port.addr(), |host| (host.addr(), port.number()).into())
+    }
+
+    pub fn host(&self) -> &Host {
+        self.host.as_ref().expect("the site has its own host")
     }
 
     pub fn path(&self, file: &str) -> PathBuf {
@@ -164,13 +202,44 @@ impl Site {
         self.write(file, &text.replace(old, new));
     }
 
+    /// Deletes a manifest file and reloads. Returns its content.
+    pub async fn remove(&self, file: &str) -> String {
+        let text = self.read(file);
+        fs::remove_file(self.path("manifests").join(file)).unwrap();
+        self.ok("reload").await;
+        text
+    }
+
+    pub fn file_count(&self) -> usize {
+        fs::read_dir(self.path("manifests")).unwrap().count()
+    }
+
+    /// Adds entries to the spec of a MucService in YAML's block style. Each line of `entries` is indented.
+    pub fn add_to_service(&self, entries: &str) {
+        self.write(SERVICE_FILE, &self.read(SERVICE_FILE).replacen("\nspec:\n", &format!("\nspec:\n{entries}\n"), 1));
+    }
+
+    /// Presents the certificate beside the file `pem` to other sites, in place of any earlier one.
+    pub fn use_certificate(&mut self, pem: &Path) {
+        for (flag, extension) in [("--s2s-cert", "crt"), ("--s2s-key", "key")] {
+            self.flags.retain(|old| !old.starts_with(flag));
+            self.flags.push(format!("{flag}={}", pem.with_extension(extension).display()));
+        }
+    }
+
+    /// Gets a certificate for `domain` from `ca`, and trusts its other certificates.
+    pub fn join_ca(&mut self, ca: &Ca, domain: &str) {
+        self.use_certificate(&ca.issue_server_only(&[domain]).unwrap());
+        self.flags.push(format!("--s2s-ca={}", ca.path().display()));
+    }
+
     pub fn declare_room(&self, name: &str, spec: &str) {
         self.write(&format!("{name}.yaml"), &room_manifest(name, spec));
     }
 
     /// Replaces the accounts of [`Self::new`].
-    pub fn declare_accounts(&self, names: &[&str]) {
-        let lines: Vec<_> = names.iter().map(|name| format!("{name}:{}", self.password)).collect();
+    pub fn declare_accounts(&self, names: &[impl AsRef<str>]) {
+        let lines: Vec<_> = names.iter().map(|name| format!("{}:{}", name.as_ref(), self.password)).collect();
         let head = "apiVersion: v1, kind: Secret, metadata: {name: accounts}";
         self.write("accounts.yaml", &format!("{{{head}, stringData: {{all: {:?}}}}}", lines.join("\n")));
     }
@@ -181,19 +250,27 @@ impl Site {
         self.node = Some(self.serve(self.binary, "first", SOCKET_FILE, &self.ports).await);
     }
 
-    /// Starts a second node on the site's PostgreSQL store, and returns its S2S address.
+    /// Starts a further node on the site's PostgreSQL store, and returns its S2S address.
     pub async fn add_node(&mut self, binary: &'static str) -> SocketAddr {
         let ports = Ports::reserve();
         let s2s = ports.s2s.addr();
-        self.second_node = Some((self.serve(binary, "second", "second.sock", &ports).await, ports));
+        let name = format!("node-{}", self.further_nodes.len() + 2);
+        let node = self.serve(binary, &name, &format!("{name}.sock"), &ports).await;
+        self.further_nodes.push((node, ports));
         s2s
     }
 
-    async fn serve(&self, binary: &'static str, name: &str, socket: &str, ports: &Ports) -> Node {
+    async fn serve(&self, binary: &'static str, name: &str, socket: &str, ports: &Ports) -> NodeProcess {
         let has_flag = |name: &str| self.flags.iter().any(|flag| flag.split('=').next() == Some(name));
-        let mut args = ["serve", "--c2s-tls=off", "--reconnect-max=500ms"].map(str::to_owned).to_vec();
-        for (flag, port) in [("s2s", &ports.s2s), ("http", &ports.http), ("c2s", &ports.c2s), ("admin", &ports.admin)] {
-            args.push(format!("--{flag}={}", port.addr()));
+        let mut args = ["serve", "--c2s-tls=off"].map(str::to_owned).to_vec();
+        if !self.is_benchmark {
+            args.push("--reconnect-max=500ms".to_owned());
+        }
+        if self.host.is_none() {
+            args.push(format!("--s2s={}", ports.s2s.addr()));
+        }
+        for (flag, port) in [("http", &ports.http), ("c2s", &ports.c2s), ("admin", &ports.admin)] {
+            args.push(format!("--{flag}={}", self.addr(port)));
         }
         args.push(format!("--dns={}", self.dns.addr()));
         args.push(format!("--store={}", self.store));
@@ -207,22 +284,31 @@ impl Site {
         }
         args.retain(|arg| !arg.split_once('=').is_some_and(|(name, _)| has_flag(name)));
         args.extend_from_slice(&self.flags);
-        let mut node = Node::start_in(binary, &self.env, &args);
-        node.wait_until_ready(ports.admin.addr()).await;
-        node
+        let mut program = Program { name: binary, env: self.env.clone(), ..program("muc-node", args).unwrap() };
+        if self.niceness > 0 {
+            program = program.through("nice", ["-n", &self.niceness.to_string()]);
+        }
+        if let Some(host) = &self.host {
+            program = program.on(host);
+        }
+        let started = NodeProcess::start_within(LONG_TIMEOUT, program, self.addr(&ports.admin)).await;
+        started.unwrap_or_else(|error| panic!("{}: {error:#}", self.domain))
     }
 
-    pub fn node(&self) -> &Node {
+    pub fn is_running(&self) -> bool {
+        self.node.is_some()
+    }
+
+    /// The first node.
+    pub fn node(&self) -> &NodeProcess {
         self.node.as_ref().expect("the node is running")
     }
 
     /// Sends SIGTERM, and asserts that the node exits cleanly.
     pub async fn stop(&mut self) {
         if let Some(mut node) = self.node.take() {
-            node.signal("TERM");
-            let status = node.wait_for_exit().await;
+            node.stop().await.unwrap_or_else(|error| panic!("{}: {error:#}", self.domain));
             self.print_report(&node);
-            assert!(status.success(), "{} ended with {status}", self.domain);
         }
     }
 
@@ -237,48 +323,36 @@ impl Site {
         self.ok("backup backup.db").await;
     }
 
-    /// Kills the node, and starts it with its backup, or with an empty store if it has none.
-    pub async fn lose_store(&mut self) {
+    /// Kills the node, and deletes its SQLite store.
+    pub async fn destroy(&mut self) {
         self.kill().await;
         for file in ["rooms.db", "rooms.db-wal", "rooms.db-shm"].map(|file| self.path(file)) {
             if file.exists() {
                 fs::remove_file(file).unwrap();
             }
         }
+    }
+
+    /// Kills the node, and starts it with its backup, or with an empty store if it has none.
+    pub async fn lose_store(&mut self) {
+        self.destroy().await;
         if self.path("backup.db").exists() {
             fs::rename(self.path("backup.db"), self.path("rooms.db")).unwrap();
         }
         self.start().await;
     }
 
-    pub async fn login(&self, name: &str) -> Result<DirectClient> {
-        Connector::plain(self.ports.c2s.addr(), self.domain).login(name, &self.password).await
-    }
-
-    /// Logs in as Alice, and joins `room` with the site's domain as her nick.
-    pub async fn enter(&self, room: &str) -> Result<DirectClient> {
-        let mut client = self.login("alice").await?;
-        client.join(room, self.domain).await?;
-        Ok(client)
-    }
-
-    /// Enters the room `ops`, and writes a message there.
-    pub async fn say(&self, body: &str) -> DirectClient {
-        let mut client = self.enter(&self.room("ops")).await.unwrap();
-        client.send_groupchat(&self.room("ops"), body).await.unwrap();
-        client.expect_body(body).await.unwrap();
-        client
-    }
-
     /// The test harness shows this output only if the test fails.
-    fn print_report(&self, node: &Node) {
-        eprintln!("=== {}\n{}", self.domain, node.report());
+    fn print_report(&self, node: &NodeProcess) {
+        if !self.is_benchmark || std::thread::panicking() {
+            eprintln!("=== {}\n{}", self.domain, node.report());
+        }
     }
 }
 
 impl Drop for Site {
     fn drop(&mut self) {
-        for node in self.node.iter().chain(self.second_node.iter().map(|(node, _)| node)) {
+        for node in self.node.iter().chain(self.further_nodes.iter().map(|(node, _)| node)) {
             self.print_report(node);
         }
     }

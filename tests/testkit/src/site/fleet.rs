@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use futures::future::join_all;
-use warren_testkit::node::binary;
-use warren_testkit::peers::{Ca, Mode, Proxy};
 
 use super::{Site, manifest};
+use crate::node::binary;
+use crate::peers::{Ca, Mode, Proxy};
 
 /// The index of the hub among a fleet's sites.
 pub const HUB: usize = 0;
@@ -51,9 +51,7 @@ impl<const SITES: usize> Fleet<SITES> {
         let mut fleet = Self::new(domains).await;
         let ca = Ca::new(&fleet.sites[HUB].path("ca")).unwrap();
         for site in &mut fleet.sites {
-            let pem = ca.issue_server_only(&[&format!("rooms.{}", site.domain)]).unwrap();
-            let files = [("cert", pem.with_extension("crt")), ("key", pem.with_extension("key")), ("ca", ca.path())];
-            site.flags.extend(files.map(|(flag, path)| format!("--s2s-{flag}={}", path.display())));
+            site.join_ca(&ca, &format!("rooms.{}", site.domain));
         }
         fleet
     }
@@ -65,12 +63,9 @@ impl<const SITES: usize> Fleet<SITES> {
         }
     }
 
-    /// Pairs two running sites with a new code, which replaces any earlier one. `flags` are those of `peer invite`.
+    /// See [`Site::pair`].
     pub async fn pair(&self, hub: usize, ship: usize, flags: &str) {
-        let address = self.links[&(ship, hub)].addr();
-        let invite = format!("peer invite {} {flags} --replace --address {address}", self.sites[ship].domain);
-        let code = self.sites[hub].ok(&invite).await;
-        self.sites[ship].ok(&format!("peer join {code} --replace")).await;
+        self.sites[hub].pair(&self.sites[ship], self.links[&(ship, hub)].addr(), flags).await;
     }
 
     /// Makes a running site the hub's standby, and waits until it has the room `ops`. All ships reach it through the

@@ -5,12 +5,14 @@ use serde_json::Value;
 use tokio::process::Command;
 
 use super::{SOCKET_FILE, Site};
-use crate::common::{CommandOutput, output_of, retry};
+use crate::node::command::{CommandOutput, output_of};
+use crate::poll::retry;
 
 impl Site {
     /// Runs a command of the site's release, on the store if no node runs. Its standard input has the password.
     pub async fn run_args(&self, args: &[&str]) -> CommandOutput {
-        let mut command = Command::new(self.binary);
+        let mut command =
+            self.host.as_ref().map_or_else(|| Command::new(self.binary), |host| host.command(self.binary).into());
         command.args(args).env_clear().current_dir(self.dir.path());
         if self.node.is_some() {
             command.env("WARREN_SOCKET", self.path(SOCKET_FILE));
@@ -60,6 +62,12 @@ impl Site {
         .await
     }
 
+    /// The JSON output of `status`, whatever the site's health.
+    pub async fn status(&self) -> Value {
+        let CommandOutput { out, err, .. } = self.run("status --output=json").await;
+        serde_json::from_str(&out).unwrap_or_else(|_| panic!("the status of {}: {out}{err}", self.domain))
+    }
+
     pub async fn log(&self, localpart: &str) -> Vec<Value> {
         let output = self.ok(&format!("log {} --format json", self.room(localpart))).await;
         output.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
@@ -72,10 +80,5 @@ impl Site {
         let logged = log.iter().filter_map(|entry| entry["body"].as_str());
         let logged: Vec<_> = logged.filter(|body| bodies.contains(body)).collect();
         assert_eq!(logged, bodies, "{}", self.room(localpart));
-    }
-
-    /// Waits until this ship's room `ops`, and no other, has joined the hub's.
-    pub async fn wait_until_shared(&self) {
-        self.wait_for_finding("peer check hub", "✓ rooms: 1 joined (ops)").await;
     }
 }
