@@ -185,6 +185,10 @@ impl DirectState {
         now: Duration,
         requests: &mut Vec<Request>,
     ) {
+        // A view can overtake the report of a stopping node's last session. No later view would end its output.
+        if !cluster.is_member(node) {
+            return;
+        }
         self.switch.handle_connected(node, cluster, now, requests);
         if self.is_enabled() {
             self.switch.announce(node);

@@ -125,6 +125,21 @@ fn end_of_an_owner_that_never_connected_disconnects_the_clients_that_missed_outp
     assert_eq!(resynced(&site), [2]);
 }
 
+/// The events of the mesh and the cluster views reach a node through separate queues.
+#[test]
+fn session_that_is_reported_after_its_node_has_stopped_disconnects_no_client() {
+    let mut site = Site::new(Transport::None);
+    let alice = site.join("alice", 1);
+    site.join("bob", 2);
+    site.kill(0, 1);
+    site.open_one_end(2, 0);
+    site.partition(2, 0);
+    site.wait(GRACE);
+    site.send_groupchat(&alice, "after the stop");
+    site.read_view(2);
+    assert!(resynced(&site).is_empty());
+}
+
 #[test]
 fn users_of_a_dead_node_leave_only_if_they_do_not_return_within_the_grace() {
     for dead in [0, 2] {
