@@ -22,11 +22,11 @@ PROGRAMS := muc-node warren-operator kubectl-warren warren-talk warren-demo warr
 # Tests and demos select the whole workspace: a subset would rebuild dependencies with different features.
 BUILD    = $(CARGO) build $(FLAGS) --workspace $(addprefix --bin ,$(PROGRAMS))
 TEST     = $(CARGO) test $(FLAGS) --workspace
-export RUSTC_WRAPPER ?= $(CURDIR)/tests/rustc-wrapper
+export RUSTC_WRAPPER ?= $(CURDIR)/tests/scripts/rustc-wrapper
 # Images and packages select only these, because a workspace build also enables the simulator's fault injection.
 SHIPPED := -p warren-muc-node -p warren-operator -p warren-talk
 NODE_PACKAGES := containerd runc containernetworking-plugins nftables iptables conntrack kmod openssl
-WITH_TOOLS := tools=$$(./tests/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
+WITH_TOOLS := tools=$$(./tests/scripts/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
 .PHONY: manual release test-offline test-arm64 sim-narrow release-build run-build sim-build fuzz-build bench-build sites-bench-build test-run
 .PHONY: help run run-kind web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-equal-sites bench-fleet bench-link bench-office bench-operator bench-previous bench-recovery bench-uploads sim fuzz deps browser cluster-tools
@@ -76,7 +76,7 @@ test-build:
 	$(BUILD)
 
 test: test-build ## Run the tests that need only Rust, make and a C compiler
-	@./tests/default-suite $(TEST)
+	@./tests/scripts/default-suite $(TEST)
 
 test-run: test-build ## Test the program that make run builds, which has fewer features than the tested one
 	$(MAKE) run-build PROFILE=quick
@@ -103,12 +103,12 @@ test-system: deps browser cluster-tools $(if $(ONLY)$(NIGHTLY),,test-web-client)
 	  $(if $(ALL)$(NIGHTLY)$(ONLY),--ignore-default-filter) $(ONLY)
 
 test-nightly:    ## Run the stages of the nightly workflow at a reduced size (as root; ONLY="sim soak", FULL_SIZE=1)
-	@./tests/nightly $(ONLY)
+	@./tests/scripts/nightly $(ONLY)
 
 test-offline: deps cluster-tools ## Follow docs/offline.md without a route out, on machines and on pods, with an upgrade from 0.4.0 (as root)
 	@./tests/install-servers $(NODE_PACKAGES) docker-registry skopeo zstd
 	$(BUILD)
-	before=$$(./tests/build-release 0bb0108a --all) && ./tests/offline-releases $(OUT) "$$before" $(abspath $(TARGET))/offline
+	before=$$(./tests/scripts/build-release 0bb0108a --all) && ./tests/scripts/offline-releases $(OUT) "$$before" $(abspath $(TARGET))/offline
 	WARREN_RELEASES=$(abspath $(TARGET))/offline $(TEST) --test node --test cluster -- --ignored --nocapture offline::
 
 test-arm64: deps ## Build a release for arm64, and pair it under qemu-user with this machine's build (as root, on x86-64)
@@ -126,12 +126,12 @@ SKIP_e68484c4 := on_18bf57b on_f0494a09:: since_f0494a09:: since_0ec4aad4:: on_0
 SKIP_18bf57b  := on_e68484c4:: on_f0494a09:: since_e68484c4:: since_f0494a09:: since_0ec4aad4:: on_0ec4aad4:: since_0bb0108a::
 
 release-build:
-	@[ -n "$$WARREN_PREVIOUS_BINARY" ] || ./tests/build-release $(RELEASE)
+	@[ -n "$$WARREN_PREVIOUS_BINARY" ] || ./tests/scripts/build-release $(RELEASE)
 
 test-upgrade: deps ## Test a rolling upgrade from RELEASE (0bb0108a, 0ec4aad4, f0494a09, e68484c4 or 18bf57b) and federation with it; builds that commit unless WARREN_PREVIOUS_BINARY is set
 	$(if $(SKIP_$(RELEASE)),,$(error RELEASE must be 0bb0108a, 0ec4aad4, f0494a09, e68484c4 or 18bf57b))
 	$(BUILD)
-	previous=$${WARREN_PREVIOUS_BINARY:-$$(./tests/build-release $(RELEASE))} && WARREN_PREVIOUS_BINARY=$$previous \
+	previous=$${WARREN_PREVIOUS_BINARY:-$$(./tests/scripts/build-release $(RELEASE))} && WARREN_PREVIOUS_BINARY=$$previous \
 	  $(TEST) --test node -- --ignored releases::system:: $(addprefix --skip ,$(SKIP_$(RELEASE)))
 
 # tests/cluster/README.md describes the capabilities.
@@ -162,7 +162,7 @@ soak: deps test-build ## Run the long tests at full size (TREES, KILLS, MINUTES,
 
 keycloak:        ## Test the company login against a real Keycloak, which is installed into ~/.cache/warren (needs Maven and curl)
 	$(BUILD)
-	home=$$(./tests/install-keycloak) && KEYCLOAK_HOME=$$home $(TEST) --test node -- --ignored keycloak::
+	home=$$(./tests/scripts/install-keycloak) && KEYCLOAK_HOME=$$home $(TEST) --test node -- --ignored keycloak::
 
 openfire: deps   ## Test federation with an unpacked Openfire release (OPENFIRE_HOME=DIR)
 	$(BUILD)
@@ -193,7 +193,7 @@ release:         ## Build the package, archive, images, charts, SBOM and checksu
 	@[ -z "$(EXTRA_IMAGES)" ] || command -v skopeo >/dev/null || { echo "error: EXTRA_IMAGES needs skopeo: sudo apt install skopeo" >&2; exit 1; }
 	@[ -z "$(CROSS)" ] || { command -v $(CROSS)-linux-gnu-gcc && command -v qemu-$(CROSS); } >/dev/null || { echo "error: building for $(ARCH) needs:" \
 	  "sudo apt install crossbuild-essential-$(ARCH) qemu-user && rustup target add $(TRIPLE)" >&2; exit 1; }
-	@./tests/tools release >/dev/null
+	@./tests/scripts/tools release >/dev/null
 	$(if $(CROSS),./packages/sysroot $(ARCH) $(WARREN_SYSROOT))
 	$(CARGO) build $(FLAGS) $(SHIPPED) $(if $(CROSS),--target $(TRIPLE) --config 'target.$(TRIPLE).linker="$(CROSS)-linux-gnu-gcc"')
 	@./packages/release $(TARGET)/$(TRIPLE:%=%/)$(notdir $(OUT)) $(DIST)
@@ -202,9 +202,9 @@ lint: cluster-tools ## Check formatting, Rust code, dependencies, scripts, chart
 	$(CARGO) fmt --all --check
 	$(CARGO) clippy $(FLAGS) --workspace --all-targets -- -D warnings
 	$(WITH_TOOLS) $(CARGO) deny --locked check licenses bans sources
-	CARGO="$(CARGO)" ./tests/lint-shipped $(SHIPPED)
-	$(WITH_TOOLS) ./tests/lint-scripts
-	./tests/lint-javascript
+	CARGO="$(CARGO)" ./tests/scripts/lint-shipped $(SHIPPED)
+	$(WITH_TOOLS) ./tests/scripts/lint-scripts
+	./tests/scripts/lint-javascript
 	$(WITH_TOOLS) actionlint && helm lint --strict --quiet charts/*
 
 bench-build:
@@ -216,7 +216,7 @@ sites-bench-build:
 bench: deps bench-build ## Check a release build for performance regressions (ONLY=names of benchmarks; ONLY=scale measures 1 to 12 nodes)
 	@./tests/install-servers ngircd iproute2
 ifneq ($(strip $(ONLY)),operator)
-	$(if $(filter scale scale-deliveries scale-latency,$(ONLY)),WARREN_PREVIOUS_BINARY=$$(./tests/build-release $(RELEASE) --optimised) && export WARREN_PREVIOUS_BINARY &&) \
+	$(if $(filter scale scale-deliveries scale-latency,$(ONLY)),WARREN_PREVIOUS_BINARY=$$(./tests/scripts/build-release $(RELEASE) --optimised) && export WARREN_PREVIOUS_BINARY &&) \
 	  ulimit -n "$$(ulimit -Hn)" && $(TARGET)/release/warren-bench $(filter-out operator,$(ONLY))
 endif
 ifneq ($(filter operator,$(or $(ONLY),operator)),)
@@ -238,10 +238,10 @@ bench-recovery: sites-bench-build ## Destroy and rebuild the hub of a standby an
 
 bench-link: sites-bench-build ## Measure bytes and delays over shaped links (as root; ONLY=link-urgent, for example, selects one, and ONLY=peers compares with Synapse and ngIRCd)
 	@./tests/install-servers iproute2 libfaketime ngircd $(if $(filter peers,$(ONLY)),python3-venv)
-	$(if $(filter peers,$(ONLY)),SYNAPSE_PYTHON=$$(./tests/install-synapse) && export SYNAPSE_PYTHON &&) $(OUT)/warren-bench $(or $(ONLY),link)
+	$(if $(filter peers,$(ONLY)),SYNAPSE_PYTHON=$$(./tests/scripts/install-synapse) && export SYNAPSE_PYTHON &&) $(OUT)/warren-bench $(or $(ONLY),link)
 
 bench-previous: sites-bench-build ## Compare the CPU time and the bytes of a message between sites with RELEASE; builds it and HEAD without optimisation
-	head=$$(./tests/build-release $$(git rev-parse --short HEAD)) && previous=$$(./tests/build-release $(RELEASE)) && \
+	head=$$(./tests/scripts/build-release $$(git rev-parse --short HEAD)) && previous=$$(./tests/scripts/build-release $(RELEASE)) && \
 	  WARREN_TEST_BINARY=$$head WARREN_PREVIOUS_BINARY=$$previous $(OUT)/warren-bench previous
 
 bench-uploads: deps sites-bench-build ## Measure a node's memory and chat's latency during 10 uploads of UPLOAD_MB megabytes (100), on both stores

@@ -1,4 +1,4 @@
-# Every change runs .ci/run on a clean checkout. At night, one job runs each stage of tests/nightly at full size.
+# Every change runs .ci/run on a clean checkout. At night, one job runs each stage of tests/scripts/nightly at full size.
 name: ci
 
 on:
@@ -68,7 +68,7 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - id: list
-        run: echo "names=$(tests/nightly --list | jq -cRn '[inputs] - ["advisories", "kind"]')" >> "$GITHUB_OUTPUT"
+        run: echo "names=$(tests/scripts/nightly --list | jq -cRn '[inputs] - ["advisories", "kind"]')" >> "$GITHUB_OUTPUT"
 
   nightly:
     needs: stages

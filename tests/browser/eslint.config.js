@@ -1,4 +1,4 @@
-// The ESLint rules for the repository's JavaScript and TypeScript. tests/lint-javascript applies them.
+// The ESLint rules for the repository's JavaScript and TypeScript. tests/scripts/lint-javascript applies them.
 import js from "@eslint/js";
 import hooks from "eslint-plugin-react-hooks";
 import typescript from "typescript-eslint";

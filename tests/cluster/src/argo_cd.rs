@@ -117,7 +117,7 @@ impl ArgoCd {
         ];
         let args = args.split(' ').map(Into::into).collect();
         let program =
-            Program { name: nightly_tool(program)?, packages: "tests/tools nightly", args, env, logs: vec![] };
+            Program { name: nightly_tool(program)?, packages: "tests/scripts/tools nightly", args, env, logs: vec![] };
         self.processes.push(Child::start(program)?);
         Ok(())
     }

@@ -55,7 +55,7 @@ impl Programs {
 /// # Errors
 /// Fails if they cannot be installed.
 pub fn nightly_tool(name: &str) -> Result<&'static str> {
-    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../tools");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/tools");
     let output = Command::new(script).arg("nightly").output().with_context(|| format!("cannot run {script}"))?;
     ensure!(output.status.success(), "{script} nightly: {}", String::from_utf8_lossy(&output.stderr));
     Ok(format!("{}/{name}", String::from_utf8(output.stdout)?.trim_end()).leak())

@@ -1,4 +1,4 @@
-//! Follows docs/offline.md on pods, from a private registry. `tests/offline-releases` prepares the releases.
+//! Follows docs/offline.md on pods, from a private registry. `tests/scripts/offline-releases` prepares the releases.
 
 use std::path::PathBuf;
 use std::process::Stdio;

@@ -1,4 +1,4 @@
-//! Follows `docs/offline.md` on machines without a route out. `tests/offline-releases` prepares the releases.
+//! Follows `docs/offline.md` on machines without a route out. `tests/scripts/offline-releases` prepares the releases.
 
 use warren_test_netns::Lan;
 

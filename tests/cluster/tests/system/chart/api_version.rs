@@ -9,7 +9,7 @@ use super::{DIRECT, REPOSITORY, SITE, release::scenario};
 
 #[test]
 fn faulty_helm_is_refused_only_where_it_would_delete_a_resource() {
-    let tools = Command::new(format!("{REPOSITORY}/tests/tools")).arg("old-helm").output().expect("a script");
+    let tools = Command::new(format!("{REPOSITORY}/tests/scripts/tools")).arg("old-helm").output().expect("a script");
     assert!(tools.status.success(), "{}", String::from_utf8_lossy(&tools.stderr));
     let old_helm = format!("{}/helm", String::from_utf8_lossy(&tools.stdout).trim_end());
     scenario(async |cluster| {

@@ -101,7 +101,7 @@ fn start_traefik(kubeconfig: &Path, port: &Port, flags: &[&str]) -> Result<Child
     let common = [&*address, "--entryPoints.websecure.http.tls", "--global.checkNewVersion=false", "--log.level=INFO"];
     Child::start(Program {
         name: nightly_tool("traefik")?,
-        packages: "tests/tools nightly",
+        packages: "tests/scripts/tools nightly",
         args: common.iter().chain(flags).map(Into::into).collect(),
         // Inside a pod, Traefik would prefer that pod's cluster to the kubeconfig.
         env: vec![("KUBECONFIG", kubeconfig.into()), ("KUBERNETES_SERVICE_HOST", "".into())],
