@@ -37,7 +37,8 @@ impl Ntfy {
 
     /// `settings` has lines of `server.yml`, in which `DIR` stands for a temporary directory.
     pub async fn start_with(ip: Ipv4Addr, settings: &str) -> Result<Self> {
-        let tools = output_of(Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/tools")).arg("ntfy")).await?.0;
+        let tools =
+            output_of(Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/tools")).arg("ntfy")).await?.0;
         let program: &str = format!("{}/ntfy", tools.trim_end()).leak();
         let dir = RunDir::new()?;
         let port = Port::reserve_at(ip.into())?;

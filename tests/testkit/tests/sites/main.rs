@@ -4,11 +4,11 @@
 
 mod behaviours;
 mod crowds;
+mod federation;
 mod histories;
 mod narrow;
 mod returning;
 mod stories_core;
-mod trees;
 
 mod system {
     mod browser;

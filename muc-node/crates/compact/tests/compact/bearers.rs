@@ -166,12 +166,18 @@ fn another_flow_does_not_make_an_idle_link_look_narrow() {
 #[test]
 fn a_flapping_bearer_stays_slow_for_longer_and_longer() {
     let mut model = Model::new(Shape::FAST);
+    let mut is_slow = Vec::new();
     for shape in [Shape::FAST, Shape::SATELLITE].into_iter().cycle().take(40) {
         model.set_shape(Some(shape));
-        model.run(Duration::from_secs(90));
+        for _ in 0..90 {
+            model.run(Duration::from_secs(1));
+            is_slow.extend(model.sites[0].classes.last().copied());
+        }
     }
-    let changes = model.sites[0].classes.len();
-    assert!((3..=24).contains(&changes), "{changes}");
+    let slow_seconds: Vec<_> = is_slow.split(|is_slow| !is_slow).map(<[_]>::len).filter(|count| *count > 0).collect();
+    let growing: Vec<_> = slow_seconds.iter().take_while(|seconds| **seconds < 600).collect();
+    assert!(*growing[0] < 120 && (3..slow_seconds.len()).contains(&growing.len()), "{slow_seconds:?}");
+    assert!(growing.windows(2).all(|pair| pair[1] + 10 > *pair[0]), "{slow_seconds:?}");
 }
 
 proptest! {

@@ -11,7 +11,7 @@ use warren_xmpp::ns;
 use super::fleet::{Fleet, number_of};
 use super::oracle::{Failure, fail, has_file};
 use super::plan::{Cause, Shape};
-use crate::trees::world::{domain, room};
+use crate::federation::world::{domain, room};
 
 /// Outlasts the delivery of an offer and the join that follows it.
 const SETTLE_SECONDS: u64 = 30;

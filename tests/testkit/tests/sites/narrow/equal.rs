@@ -8,7 +8,7 @@ use warren_node::{Input, LinkReport, Node};
 use super::fleet::Fleet;
 use super::oracle::{Failure, fail, has_file};
 use super::plan::{Shape, Step};
-use crate::trees::world::{domain, room};
+use crate::federation::world::{domain, room};
 
 /// Before the faults end, each site writes a message with this number plus its own.
 const FIRST_PROBE: usize = 1500;

@@ -19,8 +19,8 @@ use warren_xmpp::{Content, Stanza, ns};
 use super::deliberate::Deliberate;
 use super::equal::{self, Equal};
 use super::plan::{Shape, Step};
-use crate::trees::files::fleet::{BASE_URL, File};
-use crate::trees::world::{domain, room, user};
+use crate::federation::files::fleet::{BASE_URL, File};
+use crate::federation::world::{domain, room, user};
 
 const CLOCK_ERROR: Duration = Duration::from_hours(2);
 /// Before the plan, each site writes a message with this number plus its own.

@@ -12,7 +12,7 @@ use warren_testkit::memory::to_xml;
 
 use super::fleet::{FIRST_GREETING, Fleet, SECRETS, number_of};
 use super::plan::{Shape, Step};
-use crate::trees::world::{domain, user};
+use crate::federation::world::{domain, user};
 
 /// Includes the delay of the audit after a sync.
 const ROUND_SECONDS: u64 = 360;

@@ -12,7 +12,7 @@ use warren_testkit::memory::MemorySite;
 use warren_testkit::rng::Rng;
 use warren_xmpp::{Stanza, ns};
 
-use crate::trees::world::{Tree, World, room, user};
+use crate::federation::world::{Tree, World, room, user};
 
 pub const HUB: usize = 0;
 pub const PAIR: Tree = &[&[], &[HUB]];

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::trees::world::{Tree, World, room, user};
+use crate::federation::world::{Tree, World, room, user};
 
 const STAR: Tree = &[&[], &[0], &[0]];
 const MOMENT: Duration = Duration::from_secs(5);

@@ -10,7 +10,7 @@ use warren_room::conversation::addresses;
 use warren_xmpp::ns;
 
 use super::fleet::{Fleet, HUB, User, assert_has};
-use crate::trees::world::domain;
+use crate::federation::world::domain;
 
 const ANN: User = (1, "ann");
 

@@ -5,28 +5,14 @@
 //! The environment variable `SEED=7` runs only that random seed and prints a trace. `SEEDS=800` runs 800 seeds. With
 //! both set, 800 seeds run, starting at 7.
 
-mod duplex;
-pub mod files;
-mod gaps;
-mod link;
-mod link_timers;
-mod overtaking;
-mod push;
-mod recall;
-mod reconnect;
-mod sharing;
-mod standby;
-mod summary;
-mod syncs;
-pub mod world;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warren_model::{LogKind, LogRow, OutagePolicy};
 use warren_testkit::memory::MemorySite;
 use warren_testkit::rng::Rng;
-use world::{TREES, Tree, World, domain, message_number, user};
+
+use super::world::{TREES, Tree, World, domain, message_number, user};
 
 /// The maximum difference between the sites' clocks.
 const MAX_CLOCK_SKEW_SECS: u64 = 600;

@@ -14,8 +14,8 @@ use warren_store::Model;
 use warren_testkit::memory::{Links, Network, to_xml};
 use warren_xmpp::ns;
 
-use crate::trees::files::fleet::{BASE_URL, File};
-use crate::trees::world::domain;
+use crate::federation::files::fleet::{BASE_URL, File};
+use crate::federation::world::domain;
 
 pub const HUB: usize = 0;
 pub const STANDBY: usize = 1;

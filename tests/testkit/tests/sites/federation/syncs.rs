@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use warren_xmpp::Stanza;
 
-use crate::trees::world::{World, message_number, user};
+use crate::federation::world::{World, message_number, user};
 
 const HUB: usize = 0;
 const SHIP: usize = 1;

@@ -5,7 +5,9 @@ use std::time::Duration;
 use warren_model::{PeerConfig, PeerLimits};
 use warren_testkit::memory::Links;
 
-use crate::trees::link::{DOMAINS, DOWNSTREAM, HOUR, JOIN, MINUTE, SECOND, Sites, UPSTREAM, has_received, slow_peer};
+use crate::federation::link::{
+    DOMAINS, DOWNSTREAM, HOUR, JOIN, MINUTE, SECOND, Sites, UPSTREAM, has_received, slow_peer,
+};
 
 const RESYNC: &str = "<resync";
 
@@ -46,7 +48,7 @@ fn cold_join_at_75_bits_per_second_sends_nothing_twice_and_then_idles_silently()
     assert_eq!(resyncs(&sites), (1, 0));
     for site in [UPSTREAM, DOWNSTREAM] {
         assert_eq!(sites.count_sent(site, "<ping"), 0);
-        assert_eq!(sites.count_sent(site, &format!("from='u7@{}", crate::trees::link::HOMES[site])), 1);
+        assert_eq!(sites.count_sent(site, &format!("from='u7@{}", crate::federation::link::HOMES[site])), 1);
     }
     let counts = [UPSTREAM, DOWNSTREAM].map(|site| sites.sent[site].len());
     assert!(counts.iter().all(|count| *count <= 23), "20 occupants and the control stanzas, but got {counts:?}");

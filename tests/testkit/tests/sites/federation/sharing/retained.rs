@@ -6,7 +6,7 @@ use warren_room::command::{EraseStep, RoomCommand};
 
 use super::fleet::{Fleet, HUB};
 use super::followed::open;
-use crate::trees::world::domain;
+use crate::federation::world::domain;
 
 const SHIP: usize = 1;
 /// More than the join history.

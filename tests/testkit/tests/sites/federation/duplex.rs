@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use warren_testkit::memory::Links;
 
-use crate::trees::link::{DOWNSTREAM, HOUR, Sites, UPSTREAM, slow_peer};
+use crate::federation::link::{DOWNSTREAM, HOUR, Sites, UPSTREAM, slow_peer};
 
 /// Two sites on a link of 1,200 bit/s that has just returned. Each has a backlog of this many messages.
 fn after_outage(backlogs: [usize; 2]) -> Sites {

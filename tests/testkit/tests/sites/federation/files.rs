@@ -15,7 +15,7 @@ use warren_xmpp::direct::{Delivery, Event};
 use warren_xmpp::{Stanza, result_reply};
 
 use self::fleet::{File, HUB, MINUTE, PAIR, STAR, fleet};
-use crate::trees::world::{TREES, World, domain, user};
+use crate::federation::world::{TREES, World, domain, user};
 
 #[test]
 fn picture_crosses_each_link_once_in_the_order_of_its_variants() {

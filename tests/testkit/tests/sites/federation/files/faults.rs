@@ -10,7 +10,7 @@ use warren_store::Model;
 use warren_xmpp::{Stanza, ns};
 
 use super::fleet::{File, HUB, MINUTE, PAIR, STAR, fleet, piece};
-use crate::trees::world::{Tree, World, domain, room, user};
+use crate::federation::world::{Tree, World, domain, room, user};
 
 const BLOCK: &str = "variant='original' offset='0' length='1000' piece='1000'";
 

@@ -6,7 +6,7 @@ use warren_node::Node;
 use warren_testkit::memory::Links;
 use warren_xmpp::ns;
 
-use crate::trees::link::{
+use crate::federation::link::{
     DOMAINS, DOWNSTREAM, HOMES, HOUR, JOIN, MINUTE, SECOND, Sites, UPSTREAM, has_received, slow_peer,
 };
 

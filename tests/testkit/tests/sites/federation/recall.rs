@@ -6,7 +6,7 @@ use warren_model::{FlavourHint, PeerConfig};
 use warren_testkit::memory::Links;
 use warren_xmpp::ns;
 
-use crate::trees::link::{DOMAINS, DOWNSTREAM, HOMES, OWNER, Sites, UPSTREAM, slow_peer};
+use crate::federation::link::{DOMAINS, DOWNSTREAM, HOMES, OWNER, Sites, UPSTREAM, slow_peer};
 
 const BACKLOG: usize = 20;
 const URGENT: &str = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";

@@ -11,8 +11,8 @@ use warren_xmpp::ns;
 use super::fleet::{Fleet, HUB};
 use super::followed::members_only;
 use super::state_recovery::recover;
-use crate::trees::files::fleet::{BASE_URL, File};
-use crate::trees::world::domain;
+use crate::federation::files::fleet::{BASE_URL, File};
+use crate::federation::world::domain;
 
 const SHIP: usize = 1;
 const OWNER: (usize, &str) = (HUB, "ann");

@@ -9,7 +9,7 @@ use warren_node::admin::{Command, RoomCommand};
 use warren_store::{Incarnation, Model, Work};
 use warren_xmpp::Stanza;
 
-use crate::trees::world::{Tree, World, room, user};
+use crate::federation::world::{Tree, World, room, user};
 
 const HUB: usize = 0;
 const STANDBY: usize = 1;

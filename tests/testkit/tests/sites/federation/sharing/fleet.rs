@@ -13,7 +13,7 @@ use warren_testkit::memory::{Links, Network, to_xml};
 use warren_xmpp::direct::{ConnectionId, Delivery, Event, resource};
 use warren_xmpp::{Stanza, ns};
 
-use crate::trees::world::domain;
+use crate::federation::world::domain;
 
 pub const HUB: usize = 0;
 const SITES: usize = 4;

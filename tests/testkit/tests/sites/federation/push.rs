@@ -14,7 +14,7 @@ use warren_testkit::memory::{Links, Network};
 use warren_testkit::rng::Rng;
 use warren_xmpp::ns;
 
-use crate::trees::world::{room, user};
+use crate::federation::world::{room, user};
 
 const SITES: usize = 3;
 const MINUTE: Duration = Duration::from_mins(1);

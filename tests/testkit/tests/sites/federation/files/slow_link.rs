@@ -7,7 +7,7 @@ use warren_node::{Input, LinkReport};
 use warren_testkit::memory::Links;
 
 use super::fleet::{BASE_URL, File, MINUTE, piece};
-use crate::trees::link::{DOWNSTREAM, HOMES, Sites, UPSTREAM, slow_peer};
+use crate::federation::link::{DOWNSTREAM, HOMES, Sites, UPSTREAM, slow_peer};
 
 const FILE_BYTES: usize = 200_000;
 

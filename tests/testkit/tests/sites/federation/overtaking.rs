@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use warren_xmpp::ns;
 
-use crate::trees::world::{TREES, World, room, user};
+use crate::federation::world::{TREES, World, room, user};
 
 fn send_urgent(world: &mut World, site: usize) {
     let addresses = format!("from='{}' to='{}'", user(site, 0), room(site));

@@ -11,7 +11,7 @@ use warren_xmpp::ns;
 use super::fleet::{Fleet, HUB, User, assert_has};
 use super::followed::{JOINED, members_only, open};
 use super::invited::{ANN, BOB, COPY, fleet_with_shared_room};
-use crate::trees::world::domain;
+use crate::federation::world::domain;
 
 const OWNER: User = (HUB, "ann");
 /// The standby, or the new hub.

@@ -1,0 +1,17 @@
+//! Federation between sites in memory, with one module for each feature. `world` and `link` configure the sites.
+
+mod duplex;
+pub mod files;
+mod gaps;
+mod link;
+mod link_timers;
+mod overtaking;
+mod push;
+mod recall;
+mod reconnect;
+mod sharing;
+mod standby;
+mod summary;
+mod syncs;
+mod trees;
+pub mod world;
