@@ -45,7 +45,7 @@ pub struct ClientsSpec {
     /// The OpenID Connect provider through which users log in.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub oidc: Option<OidcSpec>,
-    /// Who may log in without an account. Disabled (default): no guests. Invited: guests with an invitation link. Open:
+    /// Who may log in without an account. Disabled (default): no guests. Invited: guests who have a guest link. Open:
     /// any client that can reach the service.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guests: Option<GuestsSpec>,
@@ -223,7 +223,7 @@ pub struct OidcSpec {
     pub token_key_secret_ref: Option<SecretKeyRef>,
 }
 
-/// Who may log in without an account. Disabled: no guests. Invited: guests with an invitation link. Open: any client.
+/// Who may log in without an account. Disabled: no guests. Invited: guests who have a guest link. Open: any client.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum GuestsSpec {
     #[default]

@@ -388,7 +388,7 @@ spec:
                     type: object
                   guests:
                     description: |-
-                      Who may log in without an account. Disabled (default): no guests. Invited: guests with an invitation link. Open:
+                      Who may log in without an account. Disabled (default): no guests. Invited: guests who have a guest link. Open:
                       any client that can reach the service.
                     enum:
                     - Disabled
@@ -3106,7 +3106,7 @@ spec:
                     type: object
                   guests:
                     description: |-
-                      Who may log in without an account. Disabled (default): no guests. Invited: guests with an invitation link. Open:
+                      Who may log in without an account. Disabled (default): no guests. Invited: guests who have a guest link. Open:
                       any client that can reach the service.
                     enum:
                     - Disabled

@@ -23,7 +23,7 @@ const MAX_LINKS: usize = 1000;
 const MAX_LINK_USES: u64 = 1000;
 const MAX_LINK_DAYS: u64 = 90;
 
-/// An invitation link, without its token.
+/// A guest link, without its token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GuestLink {
     /// The id by which it is revoked.
@@ -52,7 +52,7 @@ pub(super) fn new_name() -> Result<String> {
 pub(super) fn check_open(config: &ClientsConfig) -> Result<()> {
     match config.guests {
         Guests::Open => Ok(()),
-        Guests::Invited => Err(Error::Disabled("guests need an invitation link".to_owned())),
+        Guests::Invited => Err(Error::Disabled("guests need a guest link".to_owned())),
         Guests::Disabled => Err(Error::Disabled("this service does not admit guests".to_owned())),
     }
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use super::markdown::{Page, repository};
 
-const MAX_WORDS: usize = 50_000;
+const MAX_WORDS: usize = 45_300;
 
 #[test]
 fn guides_stay_within_their_word_limit() {
