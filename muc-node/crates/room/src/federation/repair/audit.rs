@@ -36,12 +36,15 @@ pub(super) struct Audits {
 }
 
 #[derive(Debug, Default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct Audit {
     ledger: Ledger,
     /// When this room's next check starts. `None` before the first sync.
     starts_at: Option<Duration>,
     started_at: Option<Duration>,
-    /// The administrator has asked for the next check, so it also asks for the peer's.
+    /// The administrator has asked for a check that has not started yet.
+    is_requested: bool,
+    /// The next check also asks for the peer's.
     is_mutual: bool,
     /// See [`ArchiveStatus::is_skipped`].
     is_skipped: bool,
@@ -157,7 +160,8 @@ impl Repairs {
             ..ArchiveStatus::default()
         };
         let Some(audit) = self.audits.peers.get(peer) else { return status };
-        let is_checking = !matches!((&audit.outgoing, &audit.incoming), (Outgoing::Idle, Incoming::Idle));
+        let is_checking =
+            audit.is_requested || !matches!((&audit.outgoing, &audit.incoming), (Outgoing::Idle, Incoming::Idle));
         ArchiveStatus {
             is_audited: state.peering(peer).is_some_and(|peering| peering.extensions.audit.is_some()),
             is_running: status.is_running || is_checking || audit.is_mutual || self.audits.holes.is_scanning(),
@@ -280,6 +284,7 @@ impl Repair<'_> {
                 audit.is_mutual =
                     !this.room.info.has_slow_link(peer) || audit.ledger.confirmed_through() < this.room.log.head();
                 audit.is_skipped = !audit.is_mutual;
+                audit.is_requested = true;
                 audit.start_by(this.now.mono);
             });
         }
@@ -408,6 +413,7 @@ impl Repair<'_> {
     fn start_check(&mut self, peer: &BareJid, audit: &mut Audit) {
         audit.starts_at = Some(self.now.mono + INTERVAL);
         audit.started_at = Some(self.now.mono);
+        audit.is_requested = false;
         let follows_loss = audit.ledger.must_check || audit.ledger.must_compare;
         self.compare_all_if_due(peer, audit);
         let now = self.now.mono;

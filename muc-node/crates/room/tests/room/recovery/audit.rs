@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use warren_model::{LogKind, LogRow, RoomConfig, Row, Seq};
 use warren_room::command::RoomCommand;
-use warren_room::{ArchiveStatus, FaultInjection, PeeringEvent};
+use warren_room::{ArchiveStatus, FaultInjection, Input, PeeringEvent};
+use warren_xmpp::broadcast::PathState;
 
 use super::fleet::{Fleet, HUB, SHIP, TUG, account, address, client, service, site_of, texts};
 use crate::harness::RoomHarness;
@@ -134,6 +135,30 @@ fn requested_audit_is_repeated_after_a_sync_has_interrupted_it() {
     fleet.sites.offline.clear();
     fleet.restart(SHIP);
     assert!(!fleet.status(HUB, SHIP).is_running);
+    assert_eq!(fleet.sorted_archive(SHIP), fleet.said);
+}
+
+#[test]
+fn requested_audit_of_a_quiet_room_on_a_slow_link_runs_until_its_check_has_started() {
+    let mut fleet = Fleet::audited();
+    let mut site = site_of(SHIP);
+    site.peers.values_mut().for_each(|peer| peer.slow = true);
+    fleet.sites.set_site(SHIP, site);
+    fleet.chat(&[HUB], 4);
+    fleet.pass(24 * 60);
+    fleet.delete_rows(SHIP, HUB);
+    let set_path = |fleet: &mut Fleet, state| {
+        fleet.sites.act(SHIP, |room| room.handle(Input::Path { remote: service(HUB).into(), state }));
+    };
+    fleet.sites.offline.insert(HUB);
+    set_path(&mut fleet, PathState::Down);
+    fleet.audit_now(SHIP, HUB);
+    let status = fleet.status(SHIP, HUB);
+    assert!(status.is_skipped && status.is_running, "{status:?}");
+    fleet.sites.offline.clear();
+    set_path(&mut fleet, PathState::Up);
+    fleet.pass(5);
+    assert!(!fleet.status(SHIP, HUB).is_running);
     assert_eq!(fleet.sorted_archive(SHIP), fleet.said);
 }
 
