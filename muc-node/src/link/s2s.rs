@@ -33,6 +33,7 @@ mod start;
 mod status;
 mod traffic;
 mod tuning;
+mod unsent;
 mod usage;
 
 use std::collections::VecDeque;

@@ -15,6 +15,7 @@ use warren_tls::BoxedIo;
 
 use super::lock;
 use super::traffic::{Totals, Traffic};
+use super::unsent::ShortQueue;
 
 /// The IPv4 and TCP headers, with timestamps.
 const HEADER_BYTES: u64 = 52;
@@ -62,12 +63,12 @@ impl Meter {
         (Box::pin(Metered { io, meter: meter.clone(), is_blocked: false }), meter)
     }
 
-    /// Like [`Self::wrap`]. With `keeps_handle`, [`Self::take_socket`] returns a second descriptor of the socket.
-    pub fn wrap_socket(socket: TcpStream, keeps_handle: bool) -> io::Result<(BoxedIo, Self)> {
-        let handle = keeps_handle.then(|| socket.as_fd().try_clone_to_owned()).transpose()?;
+    /// Like [`Self::wrap`]. On a constrained link, [`Self::take_socket`] returns a second descriptor of the socket.
+    pub fn wrap_socket(socket: TcpStream, is_constrained: bool) -> io::Result<(BoxedIo, Self)> {
+        let handle = is_constrained.then(|| socket.as_fd().try_clone_to_owned()).transpose()?;
         let segment_bytes = SockRef::from(&socket).tcp_mss()?;
         let is_ipv6 = socket.local_addr()?.ip().to_canonical().is_ipv6();
-        let (io, meter) = Self::wrap(Box::pin(socket));
+        let (io, meter) = Self::wrap(if is_constrained { Box::pin(ShortQueue(socket)) } else { Box::pin(socket) });
         let mut state = lock(&meter.0);
         state.socket = handle;
         state.segment_bytes = segment_bytes.max(1).into();
