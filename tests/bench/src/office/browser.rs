@@ -50,6 +50,7 @@ pub async fn run(office: Arc<Office>, person: u32, mut keyboard: UnboundedReceiv
     let mut is_return = office.visit == Visit::Return;
     let mut ledger = (office.visit == Visit::Resilient).then(Ledger::default);
     let mut permit = Some(office.arrivals.acquire().await);
+    let mut previous_socket = None;
     loop {
         let received = Arc::new(AtomicUsize::new(0));
         let mut backoff = Duration::from_millis(250);
@@ -62,6 +63,7 @@ pub async fn run(office: Arc<Office>, person: u32, mut keyboard: UnboundedReceiv
             backoff = (backoff * 2).min(Duration::from_secs(3));
         };
         drop(permit.take());
+        drop(previous_socket.take());
         office.tally().ready_bytes.push(received.load(Ordering::Relaxed).try_into().unwrap_or(u32::MAX));
         office.tally().chatting += 1;
         let result = browser.chat(&mut keyboard).await;
@@ -74,6 +76,11 @@ pub async fn run(office: Arc<Office>, person: u32, mut keyboard: UnboundedReceiv
             Err(error) if !error.to_string().ends_with(": reconnect") => {
                 office.tally().lost = Some(format!("{error:#}"));
                 return;
+            }
+            // A person who closed the only connection would really leave the rooms.
+            Ok(()) if office.visit == Visit::Resilient => {
+                previous_socket = Some(browser.socket);
+                is_return = true;
             }
             _ => is_return = true,
         }
@@ -95,6 +102,8 @@ struct Browser<'a> {
     pending: BTreeMap<String, String>,
     /// The keys of `pending` at the last poll of the sites.
     earlier_pending: BTreeSet<String>,
+    /// The keys of `pending` that count as unanswered.
+    overdue: BTreeSet<String>,
     next_id: u32,
     authors: BTreeSet<String>,
     unpublished_position: Option<String>,
@@ -127,6 +136,7 @@ impl<'a> Browser<'a> {
             rooms,
             pending: BTreeMap::new(),
             earlier_pending: BTreeSet::new(),
+            overdue: BTreeSet::new(),
             next_id: 0,
             authors: BTreeSet::new(),
             unpublished_position: None,
@@ -269,11 +279,12 @@ impl<'a> Browser<'a> {
         }
     }
 
-    /// Counts the requests that have been pending for at least [`SITES_INTERVAL`].
+    /// Counts the requests that have been pending for at least [`SITES_INTERVAL`], until their responses arrive.
     fn count_unanswered(&mut self) {
-        for request in self.earlier_pending.iter().filter_map(|id| self.pending.get(id)) {
-            let payload = request.split_once('>').map_or("", |(_, payload)| attr(payload, " xmlns='"));
-            *self.office.tally().faults.unanswered.entry(payload.to_owned()).or_default() += 1;
+        for (id, request) in self.earlier_pending.iter().filter_map(|id| self.pending.get_key_value(id)) {
+            if self.overdue.insert(id.clone()) {
+                *self.office.tally().faults.unanswered.entry(namespace_of(request)).or_default() += 1;
+            }
         }
         self.earlier_pending = self.pending.keys().cloned().collect();
     }
@@ -318,6 +329,11 @@ impl<'a> Browser<'a> {
     async fn handle(&mut self, stanza: &str) -> Result<()> {
         let head = between(stanza, "<", '>');
         let id = attr(head, " id='");
+        if let Some(request) = self.overdue.take(id).and_then(|id| self.pending.get(&id)) {
+            let faults = &mut self.office.tally().faults;
+            faults.unanswered.entry(namespace_of(request)).and_modify(|count| *count = count.saturating_sub(1));
+            faults.late_responses += 1;
+        }
         match attr(head, " type='") {
             "error" => self.handle_error(id, stanza).await?,
             "result" => {
@@ -457,6 +473,10 @@ fn between<'a>(text: &'a str, start: &str, end: char) -> &'a str {
 
 fn attr<'a>(text: &'a str, start: &str) -> &'a str {
     between(text, start, '\'')
+}
+
+fn namespace_of(request: &str) -> String {
+    request.split_once('>').map_or("", |(_, payload)| attr(payload, " xmlns='")).to_owned()
 }
 
 fn to_attribute(to: &str) -> String {

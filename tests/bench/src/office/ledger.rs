@@ -13,6 +13,8 @@ pub struct Faults {
     pub departures: u32,
     /// The requests without a response, by the namespace of their payload.
     pub unanswered: BTreeMap<String, u32>,
+    /// The responses that took over 15 s, as they can while the benchmark saturates the machine.
+    pub late_responses: u32,
     /// The requests that had to be repeated.
     pub temporary_errors: u32,
     /// The connections that have ended without a request to reconnect, by cause.

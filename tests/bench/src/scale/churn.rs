@@ -3,18 +3,18 @@
 use std::cell::Cell;
 use std::time::Duration;
 
-use anyhow::Result;
-use tokio::time::sleep;
+use anyhow::{Result, ensure};
+use tokio::time::{Instant, sleep};
 
-use super::RECONNECTING_PEOPLE;
 use super::cluster::{Cluster, Rebalancing};
+use super::{RECONNECTING_PEOPLE, SPREAD_TIME};
 use crate::office::{Browsers, Faults, Visit};
 use crate::{Bound, Limit};
 
 const PEOPLE: u32 = 5000;
 const PER_SECOND: u32 = PEOPLE / 100;
-/// Lets the added nodes take over rooms and connections.
-const TIME_ON_NINE_NODES: Duration = Duration::from_secs(40);
+/// The nine nodes count as balanced when the fullest has at most this many connections, which is 1.25 times the mean.
+const MAX_BALANCED_CONNECTIONS: u32 = PEOPLE * 5 / 4 / 9;
 /// Longer than `reconnectGrace`, after which a room removes an occupant that has not reconnected.
 const SETTLE_TIME: Duration = Duration::from_secs(70);
 
@@ -28,8 +28,15 @@ pub async fn bounds() -> Result<Vec<Bound>> {
             cluster.grow_to(nodes).await?;
             browsers.reconnect(0..RECONNECTING_PEOPLE).await?;
         }
-        sleep(TIME_ON_NINE_NODES).await;
-        println!("connections on nine nodes: {:?}", cluster.connections().await?);
+        let start = Instant::now();
+        while let connections = cluster.connections().await?
+            && connections.iter().any(|count| *count > MAX_BALANCED_CONNECTIONS)
+        {
+            ensure!(start.elapsed() < SPREAD_TIME, "the connections have not spread: {connections:?}");
+            sleep(Duration::from_secs(5)).await;
+        }
+        browsers.await_return().await?;
+        println!("connections on nine nodes after {:.0?}: {:?}", start.elapsed(), cluster.connections().await?);
         for _ in 3..9 {
             cluster.stop_oldest().await?;
             browsers.await_return().await?;
