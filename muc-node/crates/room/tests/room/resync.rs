@@ -90,6 +90,25 @@ fn peer_traffic_per_message_is_independent_of_remote_occupants() {
     assert_eq!(stanza_sizes(1), stanza_sizes(1000));
 }
 
+/// Each room has accepted the other's join, so both consider themselves upstream.
+#[test]
+fn room_that_is_asked_to_join_does_not_wait_for_the_sake_of_that_peers_own_occupants() {
+    let mut harness = federated_room();
+    let control = |content: &str| {
+        let fmuc = format!("<fmuc xmlns='http://isode.com/protocol/fmuc'>{content}</fmuc>");
+        format!("<presence from='tower@rooms.verona.lit' to='{ROOM}'>{fmuc}</presence>")
+    };
+    let fmuc = "<fmuc xmlns='http://isode.com/protocol/fmuc' from='juliet@verona.lit/a'>\
+                <peering xmlns='urn:warren:fmuc:0' mode='primary'/><s xmlns='urn:warren:fmuc:0' session='1'/></fmuc>";
+    let x = "<x xmlns='http://jabber.org/protocol/muc'/>";
+    harness.stanza(&format!("<presence from='tower@rooms.verona.lit/Juliet' to='{ROOM}/Juliet'>{fmuc}{x}</presence>"));
+    assert_eq!(harness.room.session_count(), 1);
+
+    let output = harness.stanza(&control("<resync xmlns='urn:warren:fmuc:0'/>")).sent_to_peers();
+    assert_eq!(harness.room.session_count(), 0);
+    assert!(output.iter().any(|stanza| stanza.contains("<gone")), "{output:?}");
+}
+
 #[test]
 fn slow_acknowledgements_do_not_trigger_a_resync() {
     let mut harness = federated_room();

@@ -128,6 +128,12 @@ impl Joins<'_> {
         if has_changed {
             self.room.peer_features.transfers.invalidate();
         }
+        let has_changed_sides = direction == Direction::Downlink && self.room.federation.has_uplink_to(peer);
+        if has_changed_sides && !self.topology().needs_uplink_to(peer) {
+            // The peer's occupants counted as a reason to join only while the peer was downstream.
+            self.sender().send_gone(peer);
+            self.drive_peering(peer, Event::LastOccupantLeft);
+        }
         if direction == Direction::Uplink && has_changed {
             self.select_uplink();
             self.sender().announce_path_to_root();
