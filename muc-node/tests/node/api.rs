@@ -11,6 +11,7 @@ use serde_json::json;
 use warren_admin::grpc::Client;
 use warren_admin::{ErrorKind, Reply, Request, Service};
 use warren_testkit::acceptor::{Acceptor, Link};
+use warren_testkit::node::{Serve, sqlite};
 use warren_testkit::pki;
 use warren_tls::{ClientSide, Files};
 
@@ -37,8 +38,7 @@ impl Running {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let site = ComponentSite::for_acceptor(&acceptor);
         let socket = site.dir.path().join("admin.sock");
-        let args = [site.args(), vec![format!("--socket={}", socket.display())], prepare(&site)].concat();
-        let node = NodeProcess::spawn(&args);
+        let node = site.command().path("socket", &socket).args(prepare(&site)).spawn();
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
         Self { site, node, link, api: Client::unix(socket), acceptor }
@@ -66,7 +66,7 @@ async fn default_socket_is_private_and_shutdown_leaves_no_files_behind() {
 async fn socket_can_be_disabled() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    let node = NodeProcess::spawn(&[site.args(), vec!["--socket=off".to_owned()]].concat());
+    let node = site.command().flag("socket", "off").spawn();
     node.wait_for_log("the store is open").await;
     assert!(!node.log().contains("administration socket"), "{}", node.log());
 }
@@ -74,17 +74,10 @@ async fn socket_can_be_disabled() {
 #[tokio::test]
 async fn control_listener_serves_a_node_without_a_service_and_audits_the_named_caller() {
     let dir = tempfile::tempdir().unwrap();
-    let [cert, key, ca] = pki::ensure_files(dir.path()).unwrap();
-    let node = NodeProcess::spawn(&[
-        "serve".to_owned(),
-        format!("--store=sqlite:{}", dir.path().join("rooms.db").display()),
-        format!("--socket={}", dir.path().display()),
-        "--admin=off".to_owned(),
-        "--control=127.0.0.1:0".to_owned(),
-        format!("--tls-cert={}", cert.display()),
-        format!("--tls-key={}", key.display()),
-        format!("--tls-ca={}", ca.display()),
-    ]);
+    let files = pki::ensure_files(dir.path()).unwrap();
+    let serve = Serve::new(&sqlite(&dir.path().join("rooms.db"))).path("socket", dir.path()).flag("admin", "off");
+    let node = serve.flag("control", "127.0.0.1:0").mutual_tls(&files).spawn();
+    let [cert, key, ca] = files;
     let line: serde_json::Value = serde_json::from_str(&node.wait_for_log("the control listener is up").await).unwrap();
     let addr = line["addr"].as_str().unwrap().parse().unwrap();
     let operator = Client::tcp(addr, ClientSide::mutual(Files { cert, key, ca }, pki::NAME).unwrap());

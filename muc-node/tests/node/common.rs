@@ -10,8 +10,8 @@ use tokio::io::AsyncReadExt;
 use tokio::net::TcpStream;
 use warren_model::ServiceLimits;
 use warren_testkit::acceptor::Acceptor;
-pub use warren_testkit::node::NodeProcess;
 pub use warren_testkit::node::command::{CommandOutput, ok_on, output_of, run, run_on};
+pub use warren_testkit::node::{NodeProcess, Serve};
 pub use warren_testkit::poll::{LONG_TIMEOUT, TIMEOUT, eventually, retry};
 
 pub const SECRET: &str = "tea";
@@ -75,16 +75,24 @@ impl ComponentSite {
         self.write_manifest("rooms.yaml", &yaml);
     }
 
-    /// The default command line for `muc-node serve`.
-    pub fn args(&self) -> Vec<String> {
-        let manifests = self.manifests().display().to_string();
-        ["serve", "--manifests", &manifests, "--store", &self.store_url(), "--admin", "127.0.0.1:0"]
-            .map(str::to_owned)
-            .to_vec()
+    /// The command line of a node that applies the manifests.
+    pub fn command(&self) -> Serve {
+        Serve::new(&self.store_url()).path("manifests", self.manifests())
     }
 
     pub fn serve(&self) -> NodeProcess {
-        NodeProcess::spawn(&self.args())
+        self.command().spawn()
+    }
+
+    /// Starts a node that gets its configuration from its control listener.
+    pub fn serve_controlled(&self) -> NodeProcess {
+        Serve::new(&self.store_url()).controlled().spawn()
+    }
+
+    /// The command line of one of several nodes on the PostgreSQL store at `url`.
+    pub fn member(&self, url: &str, name: &str, ttl: Duration) -> Serve {
+        let serve = self.command().store(url).member(name).flag("ttl", format!("{}s", ttl.as_secs()));
+        serve.flag("reconnect-max", "100ms")
     }
 }
 

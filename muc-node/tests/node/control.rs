@@ -59,12 +59,6 @@ pub fn room(address: &str, generation: i64, title: &str) -> Object {
     object(ObjectKind::FederatedRoom, address.split('@').next().unwrap(), generation, body)
 }
 
-fn args(site: &ComponentSite) -> Vec<String> {
-    ["serve", "--store", &site.store_url(), "--admin", "off", "--control", "127.0.0.1:0", "--control-plaintext"]
-        .map(str::to_owned)
-        .to_vec()
-}
-
 pub async fn client(node: &NodeProcess) -> Client {
     let line = node.wait_for_log("the control listener is up").await;
     let addr = line.split("\"addr\":\"").nth(1).unwrap().split('"').next().unwrap().parse().unwrap();
@@ -83,7 +77,7 @@ fn refusal_reason(answer: Result<ApplyOutcome, CallError>) -> String {
 async fn node_connects_only_after_its_service_is_stored() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    let node = NodeProcess::spawn(&args(&site));
+    let node = site.serve_controlled();
     let control = client(&node).await;
     assert_eq!(control.list(&[]).await, Ok(vec![]));
     let service = service(DOMAIN, acceptor.addr().unwrap(), 1);
@@ -105,7 +99,7 @@ async fn applied_objects_take_effect_and_survive_a_restart() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let server = acceptor.addr().unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    let mut node = NodeProcess::spawn(&args(&site));
+    let mut node = site.serve_controlled();
     let control = client(&node).await;
     // The node cannot accept a room before it has a MucService.
     let early = control.apply(&room(ROOM, 1, "Tea")).await;
@@ -141,7 +135,7 @@ async fn applied_objects_take_effect_and_survive_a_restart() {
     node.signal("TERM");
     drop(link);
     assert!(node.wait_for_exit().await.success(), "{}", node.log());
-    let node = NodeProcess::spawn(&args(&site));
+    let node = site.serve_controlled();
     let control = client(&node).await;
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let listed: Vec<_> = control.list(&[]).await.unwrap().into_iter().map(|(name, _, g, _)| (name.name, g.0)).collect();

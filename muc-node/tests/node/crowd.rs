@@ -134,7 +134,7 @@ impl Crowd {
         let site = ComponentSite::for_acceptor(&acceptor);
         site.declare_rooms(rooms, "");
         let url = postgres.database_url().unwrap();
-        let first = serve(binary, &site, &url, ttl, first);
+        let first = site.member(&url, first, ttl).binary(binary).spawn();
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         for (user, nick) in [(ALICE, "Alice"), (BOB, "Bob")] {
             for n in 0..rooms {
@@ -169,7 +169,7 @@ impl Crowd {
 
     /// Starts another node with a specific binary.
     pub fn serve_with(&self, binary: &'static str, name: &str) -> NodeProcess {
-        serve(binary, &self.site, &self.url, self.ttl, name)
+        self.site.member(&self.url, name, self.ttl).binary(binary).spawn()
     }
 
     /// Changes the message rate.
@@ -272,20 +272,6 @@ async fn owned_shards(node: &NodeProcess) -> usize {
     let (_, metrics) = get(node.wait_for_admin().await, "/metrics").await;
     let line = metrics.lines().find_map(|line| line.strip_prefix("warren_shards_owned "));
     line.expect("warren_shards_owned").trim().parse().unwrap()
-}
-
-fn serve(binary: &'static str, site: &ComponentSite, url: &str, ttl: Duration, name: &str) -> NodeProcess {
-    let mut args = site.args();
-    let store = args.iter().position(|arg| arg == "--store").unwrap();
-    url.clone_into(&mut args[store + 1]);
-    let ttl = format!("{}s", ttl.as_secs());
-    args.extend(["--name", name, "--ttl", &ttl, "--reconnect-max", "100ms"].map(str::to_owned));
-    args.extend(["--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
-    if let Ok(filter) = std::env::var("NODE_LOG") {
-        // For local debugging. `--log` goes before the subcommand.
-        args.splice(0..0, ["--log".to_owned(), filter]);
-    }
-    NodeProcess::spawn_with(binary, &args)
 }
 
 /// Runs the mock server, which accepts one component connection after another and sends Alice's messages over each.

@@ -10,9 +10,7 @@ use crate::common::{ComponentSite, NodeProcess, SECRET, TIMEOUT, get, manifest, 
 
 /// Starts a node whose socket is `admin.sock` in the site's directory. `options` is appended to the store's URL.
 fn serve(site: &ComponentSite, options: &str) -> NodeProcess {
-    let with_options = |arg: String| if arg == site.store_url() { arg + options } else { arg };
-    let socket = ["--socket".to_owned(), site.dir.path().join("admin.sock").display().to_string()];
-    NodeProcess::spawn(&site.args().into_iter().map(with_options).chain(socket).collect::<Vec<_>>())
+    site.command().store(&(site.store_url() + options)).path("socket", site.dir.path().join("admin.sock")).spawn()
 }
 
 /// Waits until the problems that `muc-node status` reports have exactly the reasons `expected`, and returns those

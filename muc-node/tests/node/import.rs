@@ -11,7 +11,7 @@ use serde_json::Value;
 use warren_testkit::acceptor::Acceptor;
 use warren_testkit::peers::body_of;
 
-use crate::common::{ALICE, CommandOutput, ComponentSite, NodeProcess, SECRET, TIMEOUT, run};
+use crate::common::{ALICE, CommandOutput, ComponentSite, SECRET, Serve, TIMEOUT, run};
 
 const DOMAIN: &str = "rooms.wonderland.lit";
 
@@ -73,8 +73,8 @@ fn count(rows: &[Value], field: &str, value: &str) -> usize {
 }
 
 /// Starts and stops a node, so that the store holds the MucService.
-async fn serve_once(acceptor: &Acceptor, args: &[String]) {
-    let mut node = NodeProcess::spawn(args);
+async fn serve_once(acceptor: &Acceptor, serve: Serve) {
+    let mut node = serve.spawn();
     let link = acceptor.accept(TIMEOUT).await.unwrap();
     node.signal("TERM");
     drop(link);
@@ -82,9 +82,9 @@ async fn serve_once(acceptor: &Acceptor, args: &[String]) {
 }
 
 /// The test body shared by SQLite and PostgreSQL.
-async fn import_export_and_erase(site: &ComponentSite, store: &str, serve: &[String], acceptor: &Acceptor) {
+async fn import_export_and_erase(site: &ComponentSite, store: &str, acceptor: &Acceptor) {
     let dir = site.dir.path();
-    serve_once(acceptor, serve).await;
+    serve_once(acceptor, site.command().store(store).member("one")).await;
     let from = write_prosody_data(dir);
     let imported = run(&["import", from.to_str().unwrap(), "--store", store], dir).await;
     assert_eq!(imported.code, 1, "a damaged file must fail the import: {}{}", imported.out, imported.err);
@@ -136,7 +136,7 @@ async fn import_export_and_erase(site: &ComponentSite, store: &str, serve: &[Str
 async fn rooms_are_imported_exported_and_erased_on_sqlite() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    import_export_and_erase(&site, &site.store_url(), &site.args(), &acceptor).await;
+    import_export_and_erase(&site, &site.store_url(), &acceptor).await;
 
     // The room still works, and its archive has tombstones in place of the erased messages.
     let node = site.serve();

@@ -25,7 +25,7 @@ use self::network::Network;
 use self::paired::PairedFixture;
 use self::people::PeopleFixture;
 use self::upgraded::{TEA, restore};
-use crate::common::{NodeProcess, TIMEOUT};
+use crate::common::TIMEOUT;
 
 /// Checks the SQLite fixtures of the selected releases. Several tests share this work, so that it runs in parallel.
 async fn check_releases(is_selected: impl Fn(&str) -> bool) {
@@ -135,7 +135,7 @@ async fn retention_spares_a_legacy_store_until_a_manifest_sets_a_limit() {
 async fn legacy_store_keeps_its_defaults_without_manifests() {
     let fixture = Fixture::named("83d0614/sqlite-basic");
     let sites = restore(&fixture).await;
-    let _nodes = sites.each_ref().map(|site| NodeProcess::spawn(&site.args()));
+    let _nodes = sites.each_ref().map(|site| site.stored().spawn());
     let mut network = Network::partitioned(&fixture.name, &sites).await;
     assert!(network.archive("stranger@faraway.lit/s", TEA, &[]).await.is_err());
     let response = network.join("dodo@wonderland.lit/d", "new@rooms.wonderland.lit").await;

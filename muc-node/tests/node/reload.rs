@@ -159,9 +159,7 @@ async fn sighup_without_manifests_is_ignored() {
     drop(acceptor.accept(TIMEOUT).await.unwrap());
     first.signal("TERM");
     assert!(first.wait_for_exit().await.success());
-    let args =
-        ["serve", "--store", &site.store_url(), "--admin", "off", "--control", "127.0.0.1:0", "--control-plaintext"];
-    let mut node = NodeProcess::spawn(&args.map(str::to_owned));
+    let mut node = site.serve_controlled();
     node.wait_for_signal_handler().await;
     // The signal may arrive during or after startup.
     node.signal("HUP");

@@ -9,7 +9,7 @@ use tokio::net::TcpListener;
 use tokio::time::sleep;
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT, eventually, get, groupchat, run};
+use crate::common::{ALICE, ComponentSite, NodeProcess, ROOM, SECRET, Serve, TIMEOUT, eventually, get, groupchat, run};
 
 /// Creates a site whose store holds one message, so that tests can detect data loss.
 async fn site_with_message() -> (Acceptor, ComponentSite) {
@@ -100,12 +100,10 @@ async fn full_store_fails_the_start_and_keeps_its_data() {
     let pages: u32 = conn.query_row("PRAGMA page_count", [], |r| r.get(0)).unwrap();
     drop(conn);
     // Cap the database at its current size.
-    let mut args = site.args();
-    let store = args.iter().position(|arg| arg.starts_with("sqlite:")).unwrap();
-    args[store] = format!("{}?max_page_count={pages}", site.store_url());
+    let capped = site.command().store(&format!("{}?max_page_count={pages}", site.store_url()));
     // Startup itself writes little, so declare enough rooms to need new pages.
     site.declare_rooms(200, &format!("  description: {}\n", "x".repeat(900)));
-    assert_start_fails(NodeProcess::spawn(&args), &["full"]).await;
+    assert_start_fails(capped.spawn(), &["full"]).await;
     assert_message_is_stored(&site).await;
     // Without the cap, the node starts.
     let node = site.serve();
@@ -127,9 +125,8 @@ async fn file_that_is_not_a_store_is_rejected_unchanged() {
 async fn missing_store_directory_is_reported() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    let mut args = site.args();
-    args[4] = format!("sqlite:{}/none/rooms.db", site.dir.path().display());
-    assert_start_fails(NodeProcess::spawn(&args), &["cannot be opened", "check that its directory exists"]).await;
+    let serve = site.command().store(&format!("sqlite:{}/none/rooms.db", site.dir.path().display()));
+    assert_start_fails(serve.spawn(), &["cannot be opened", "check that its directory exists"]).await;
 }
 
 #[tokio::test]
@@ -137,9 +134,7 @@ async fn admin_port_in_use_is_reported() {
     let (_acceptor, site) = site_with_message().await;
     let taken = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let addr = taken.local_addr().unwrap().to_string();
-    let mut args = site.args();
-    *args.last_mut().unwrap() = addr.clone();
-    assert_start_fails(NodeProcess::spawn(&args), &[&addr, "--admin"]).await;
+    assert_start_fails(site.command().flag("admin", &addr).spawn(), &[&addr, "--admin"]).await;
     assert_message_is_stored(&site).await;
 }
 
@@ -181,9 +176,7 @@ async fn invalid_manifests_fail_the_start_and_change_nothing() {
 #[tokio::test]
 async fn node_without_manifests_serves_the_stored_configuration() {
     let (acceptor, site) = site_with_message().await;
-    let args: Vec<_> =
-        ["serve", "--store", &site.store_url(), "--admin", "off"].into_iter().map(str::to_owned).collect();
-    let node = NodeProcess::spawn(&args);
+    let node = Serve::new(&site.store_url()).spawn();
     assert_eq!(acceptor.accept(TIMEOUT).await.unwrap().domain(), "rooms.wonderland.lit");
     node.kill().await;
     let empty = tempfile::tempdir().unwrap();

@@ -13,8 +13,8 @@ use tempfile::TempDir;
 use tokio::runtime::{Handle, Runtime};
 use warren_model::ServiceLimits;
 use warren_model::ids::SHARDS;
-use warren_testkit::node::{get, program, s2s_args};
-use warren_testkit::peers::{Ca, Child, Dns, Port};
+use warren_testkit::node::{NodeProcess, Serve, s2s_args, sqlite};
+use warren_testkit::peers::{Ca, Dns, Port};
 
 use crate::server::{HOME_DOMAIN, Link, Tls};
 use crate::time::CpuSnapshot;
@@ -72,34 +72,24 @@ pub struct Delivery {
 
 /// One `muc-node` process.
 pub struct Node {
-    args: Vec<String>,
-    admin: Port,
+    process: NodeProcess,
     /// Reserves the port on which the node listens in S2S mode.
     _s2s_port: Option<Port>,
-    process: Option<Child>,
     runtime: Handle,
 }
 
 impl Node {
-    fn spawn(&mut self, extra_args: &[String]) -> Result<()> {
-        let mut node = program("muc-node", ["--log", "error", "serve", "--admin", &self.admin.addr().to_string()])?;
-        node.args.extend(self.args.iter().chain(extra_args).map(Into::into));
-        let _guard = self.runtime.enter();
-        self.process = Some(Child::start(node)?);
-        Ok(())
-    }
-
     /// Restarts the node with the same name and store.
     pub fn restart(&mut self) -> Result<()> {
-        self.spawn(&[])
+        let _guard = self.runtime.enter();
+        self.process.spawn_again()
     }
 
     /// Kills the process with SIGKILL.
     pub fn kill9(&mut self) -> Result<()> {
-        let mut process = self.process.take().context("the node is not running")?;
         // The node logs only errors, so all of its output is worth printing.
-        process.log().lines().for_each(|line| eprintln!("{line}"));
-        self.runtime.block_on(process.kill())
+        self.process.log().lines().for_each(|line| eprintln!("{line}"));
+        self.runtime.block_on(self.process.kill9())
     }
 }
 
@@ -143,29 +133,20 @@ impl Site {
         let (delivery_tx, deliveries) = mpsc::channel();
         let (mut nodes, mut link, mut first) = (Vec::new(), None, None);
         for name in &NODES[..database.map_or(1, |(_, nodes)| nodes)] {
-            let mut args = match database {
-                Some((url, _)) => ["--store", url, "--name", name, "--mesh", "127.0.0.1:0", "--mesh-plaintext"]
-                    .map(str::to_owned)
-                    .to_vec(),
-                None => vec!["--store".to_owned(), format!("sqlite:{}", dir.path().join("bench.db").display())],
-            };
+            let store = database.map_or_else(|| sqlite(&dir.path().join("bench.db")), |(url, _)| url.to_owned());
+            let mut serve = Serve::new(&store).member(name).flag("log", "error");
             let mut port = None;
             if transport == Transport::S2s {
                 let s2s_addr = port.insert(Port::reserve()?).addr();
                 first.get_or_insert(s2s_addr);
-                let flags = s2s_args(s2s_addr, dns.addr(), Some(&ca), DOMAIN)?;
-                args.extend(flags.into_iter().filter_map(|flag| flag.into_string().ok()));
+                serve = serve.args(s2s_args(s2s_addr, dns.addr(), Some(&ca), DOMAIN)?);
             }
-            let mut node = Node {
-                args,
-                admin: Port::reserve()?,
-                _s2s_port: port,
-                process: None,
-                runtime: runtime.handle().clone(),
-            };
-            // Only the first node needs the manifests. The others read the configuration from the store.
-            let manifests = ["--manifests".to_owned(), manifests.display().to_string()];
-            node.spawn(if nodes.is_empty() { &manifests } else { &[] })?;
+            // The other nodes read the configuration from the store.
+            if nodes.is_empty() {
+                serve = serve.path("manifests", &manifests);
+            }
+            let process = runtime.block_on(async { serve.spawn_with_admin() })?;
+            let node = Node { process, _s2s_port: port, runtime: runtime.handle().clone() };
             if transport == Transport::Component && link.is_none() {
                 link = Some(accept(&listener, &delivery_tx)?);
             }
@@ -254,15 +235,12 @@ impl Site {
 
     /// The highest resident set size that the first node has had.
     pub fn peak_memory_kib(&self) -> Result<u32> {
-        let pid =
-            self.nodes.first().and_then(|node| node.process.as_ref()?.pid()).context("the node is not running")?;
-        crate::time::peak_memory_kib(pid)
+        crate::time::peak_memory_kib(self.nodes[0].process.pid())
     }
 
     /// Returns a snapshot of the CPU time that the threads of all nodes have used.
     pub fn cpu(&self) -> Result<CpuSnapshot> {
-        let pid = |node: &Node| node.process.as_ref().and_then(Child::pid).context("a node is not running");
-        CpuSnapshot::of(&self.nodes.iter().map(pid).collect::<Result<Vec<_>>>()?)
+        CpuSnapshot::of(&self.nodes.iter().map(|node| node.process.pid()).collect::<Vec<_>>())
     }
 }
 
@@ -352,7 +330,7 @@ fn write_manifests(dir: &Path, rooms: u32, port: Option<u16>) -> Result<PathBuf>
 
 /// Requests `path` from the node's admin listener, and returns the body if the status is 200.
 fn admin_get(runtime: &Runtime, node: &Node, path: &str) -> Option<String> {
-    let response = runtime.block_on(get(node.admin.addr(), path)).ok();
+    let response = runtime.block_on(node.process.get(path)).ok();
     response.filter(|(status, _)| *status == 200).map(|(_, body)| body)
 }
 

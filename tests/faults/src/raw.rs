@@ -1,27 +1,22 @@
 //! A client or server stream that exchanges XML as plain text, for input that an XMPP library would refuse to send or
 //! could not handle.
 
-use std::{fmt::Debug, net::SocketAddr, pin::Pin, sync::Arc, time::Duration};
+use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, anyhow, bail};
-use data_encoding::BASE64;
 use tokio::{
-    io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt},
-    net::{TcpSocket, TcpStream},
+    io::{AsyncReadExt, AsyncWriteExt},
+    net::TcpSocket,
     time::{Instant, timeout_at},
 };
 use tokio_rustls::{TlsConnector, rustls::ClientConfig};
+use warren_testkit::direct::{Connector, Socket};
 
 use crate::STEP_TIMEOUT;
 
-/// A connection with or without TLS.
-trait Socket: AsyncRead + AsyncWrite + Debug + Send {}
-impl<T: AsyncRead + AsyncWrite + Debug + Send> Socket for T {}
-
 /// A client or S2S stream. Incoming data is buffered as text and never parsed.
-#[derive(Debug)]
 pub struct RawStream {
-    socket: Pin<Box<dyn Socket>>,
+    socket: Box<dyn Socket>,
     /// Received text that [`Self::read_until`] has not returned yet.
     unread: String,
 }
@@ -34,27 +29,12 @@ impl RawStream {
     /// Fails if the server rejects the login or does not respond.
     pub async fn login(addr: SocketAddr, jid: &str, password: &str) -> Result<Self> {
         let (user, rest) = jid.split_once('@').with_context(|| format!("{jid} has no localpart"))?;
-        let (domain, resource) =
-            rest.split_once('/').map_or((rest, None), |(domain, resource)| (domain, Some(resource)));
-        let mut raw = Self { socket: Box::pin(TcpStream::connect(addr).await?), unread: String::new() };
-        let header = format!(
-            "<?xml version='1.0'?><stream:stream xmlns='jabber:client' \
-             xmlns:stream='http://etherx.jabber.org/streams' to='{domain}' version='1.0'>"
-        );
-        let secret = BASE64.encode(format!("\0{user}\0{password}").as_bytes());
-        raw.send(&header).await?;
-        raw.read_until("</stream:features>", STEP_TIMEOUT).await?;
-        raw.send(&format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{secret}</auth>")).await?;
-        raw.read_until("<success", STEP_TIMEOUT).await?;
-        raw.send(&header).await?;
-        raw.read_until("</stream:features>", STEP_TIMEOUT).await?;
-        let resource = resource.map(|resource| format!("<resource>{resource}</resource>")).unwrap_or_default();
-        let bind = format!("<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>{resource}</bind>");
-        raw.send(&format!("<iq type='set' id='bind'>{bind}</iq>")).await?;
-        raw.read_until("</jid>", STEP_TIMEOUT).await?;
-        raw.send("<presence id='hello'/>").await?;
-        raw.read_until("hello", STEP_TIMEOUT).await?;
-        Ok(raw)
+        let (domain, resource) = rest.split_once('/').unwrap_or((rest, ""));
+        let mut client = Connector::plain(addr, domain).connect().await?;
+        client.authenticate(user, password).await?;
+        client.bind(resource).await?;
+        client.send_initial_presence().await?;
+        Ok(Self { socket: client.into_socket(), unread: String::new() })
     }
 
     /// Connects from the local address `from`, so that the server sees a separate host.
@@ -64,7 +44,7 @@ impl RawStream {
     pub async fn connect(from: [u8; 4], to: SocketAddr) -> Result<Self> {
         let socket = TcpSocket::new_v4()?;
         socket.bind((from, 0).into())?;
-        Ok(Self { socket: Box::pin(socket.connect(to).await?), unread: String::new() })
+        Ok(Self { socket: Box::new(socket.connect(to).await?), unread: String::new() })
     }
 
     /// Opens an S2S stream from the domain `from`, and returns the text up to the end of the stream features.
@@ -88,8 +68,8 @@ impl RawStream {
         self.send("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>").await?;
         self.read_until("<proceed", STEP_TIMEOUT).await?;
         self.read_until(">", STEP_TIMEOUT).await?;
-        let plain = std::mem::replace(&mut self.socket, Box::pin(tokio::io::empty()));
-        self.socket = Box::pin(TlsConnector::from(config.clone()).connect(to.to_owned().try_into()?, plain).await?);
+        let plain = std::mem::replace(&mut self.socket, Box::new(tokio::io::empty()));
+        self.socket = Box::new(TlsConnector::from(config.clone()).connect(to.to_owned().try_into()?, plain).await?);
         Ok(())
     }
 

@@ -12,22 +12,20 @@ use std::{
 };
 
 use anyhow::{Context, Result, anyhow, ensure};
-use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt},
-    net::TcpStream,
-    process::Command,
-    time::timeout,
-};
+use tokio::{process::Command, time::timeout};
 
 use warren_test_netns::Host;
 
 pub mod command;
 mod config;
 mod process;
+mod serve;
 
 pub use self::process::{NodeProcess, READY_TIMEOUT};
+pub use self::serve::{Serve, s2s_args, sqlite};
+use crate::direct::files::request_at;
 pub use crate::log_entry::LogEntry;
-use crate::peers::{Ca, ComponentAccess, Port, Site, World, child::Program};
+use crate::peers::{ComponentAccess, Site, World, child::Program};
 
 /// The time allowed for `muc-node log` to print a whole room log.
 const LOG_TIMEOUT: Duration = Duration::from_secs(20);
@@ -58,23 +56,16 @@ pub fn room(site: Site) -> &'static str {
 #[derive(Clone, Debug)]
 pub struct Config {
     site: Site,
-    mode: TransportMode,
+    /// `None` in S2S mode.
+    component: Option<ComponentAccess>,
+    s2s: Option<SocketAddr>,
     dir: PathBuf,
     manifests: Vec<(&'static str, String)>,
     shared: Option<SharedStore>,
     host: Option<Host>,
     binary: Option<&'static str>,
-    /// The flag and the address of each listener for direct users.
-    listeners: Vec<(&'static str, SocketAddr)>,
+    flags: Vec<OsString>,
     errors: Vec<String>,
-}
-
-/// How a node connects to the XMPP network.
-#[derive(Clone, Debug)]
-enum TransportMode {
-    Component(ComponentAccess),
-    /// S2S mode, with these command-line flags.
-    S2s(Vec<OsString>),
 }
 
 /// A store that several nodes share.
@@ -90,8 +81,6 @@ struct SharedStore {
 pub struct Node {
     config: Config,
     process: NodeProcess,
-    /// Keeps the port reserved across restarts.
-    _admin: Port,
 }
 
 impl Deref for Node {
@@ -120,24 +109,26 @@ impl Node {
             Site::Verona => ("verona", DENMARK.map(|(file, text)| (file, config::denmark_to_verona(text)))),
         };
         let mut manifests = manifests.to_vec();
-        let mode = match world.node_s2s(site) {
+        let s2s = world.node_s2s(site);
+        let (component, flags) = match s2s {
             Some(port) => {
                 for (_, text) in manifests.iter_mut().filter(|(file, _)| *file == "service.yaml") {
                     *text = config::to_s2s_mode(text)?;
                 }
-                TransportMode::S2s(s2s_args(port, world.dns(site).addr(), world.ca(), site.rooms())?)
+                (None, s2s_args(port, world.dns(site).addr(), world.ca(), site.rooms())?)
             }
-            None => TransportMode::Component(world.access(site, site.rooms())?),
+            None => (Some(world.access(site, site.rooms())?), Vec::new()),
         };
         let config = Config {
             site,
-            mode,
+            component,
+            s2s,
             dir: world.dir().join("nodes").join(name),
             manifests,
             shared: None,
             host: None,
             binary: None,
-            listeners: Vec::new(),
+            flags,
             errors: Vec::new(),
         };
         Ok(if world.sites().contains(&Site::Verona) { config.for_three_sites(WONDERLAND[0].1) } else { config })
@@ -170,14 +161,6 @@ impl Node {
     /// The network namespace that the node runs in, if it has its own.
     pub fn host(&self) -> Option<&Host> {
         self.config.host.as_ref()
-    }
-
-    /// Restarts a stopped node with the same manifests, store and ports, and waits until it is ready.
-    ///
-    /// # Errors
-    /// Fails if the node is still running or does not become ready.
-    pub async fn start_again(&mut self) -> Result<()> {
-        self.process.restart(self.config.program(self.process.admin())?).await
     }
 
     /// Whether the node currently owns the site's demo room.
@@ -228,22 +211,6 @@ impl Node {
     }
 }
 
-/// The flags for a node that serves `domain` in S2S mode and listens on `port`. Without a CA, the node can use only
-/// dialback.
-///
-/// # Errors
-/// Fails if the certificate cannot be issued.
-pub fn s2s_args(port: SocketAddr, dns: SocketAddr, ca: Option<&Ca>, domain: &str) -> Result<Vec<OsString>> {
-    let mut args = vec!["--s2s".into(), port.to_string().into(), "--dns".into(), dns.to_string().into()];
-    if let Some(ca) = ca {
-        ca.issue_server_only(&[domain])?;
-        let file = |extension: &str| ca.dir().join(format!("{domain}.{extension}")).into_os_string();
-        args.extend(["--s2s-cert".into(), file("crt"), "--s2s-key".into(), file("key")]);
-        args.extend(["--s2s-ca".into(), ca.path().into_os_string()]);
-    }
-    Ok(args)
-}
-
 /// Reads the whole log of `room` (its stored messages, joins, leaves and other changes) from the database at the URL
 /// `store`.
 ///
@@ -263,7 +230,8 @@ pub async fn log(room: &str, store: &str) -> Result<Vec<LogEntry>> {
     text.lines().map(|line| LogEntry::parse(line).with_context(|| format!("in the log entry {line}"))).collect()
 }
 
-/// Returns the [`Program`] that runs one of the workspace's binaries, such as `muc-node`. Pass it to [`NodeProcess::start`].
+/// Returns the [`Program`] that runs one of the workspace's binaries, such as `warren-operator`. A node starts
+/// through [`Serve`].
 ///
 /// # Errors
 /// Fails if the binary is not built.
@@ -310,17 +278,8 @@ fn missing_binary_message(here: &Path) -> String {
 /// # Errors
 /// Fails if there is no valid response within 2 s.
 pub async fn get(addr: SocketAddr, path: &str) -> Result<(u16, String)> {
-    let request = format!("GET {path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
-    let response = async {
-        let mut stream = TcpStream::connect(addr).await?;
-        stream.write_all(request.as_bytes()).await?;
-        let mut response = String::new();
-        stream.read_to_string(&mut response).await?;
-        anyhow::Ok(response)
-    };
-    let response =
-        timeout(Duration::from_secs(2), response).await.map_err(|_| anyhow!("no response from {addr}"))??;
-    let status = response.split(' ').nth(1).and_then(|code| code.parse().ok()).context("invalid HTTP response")?;
-    let body = response.split_once("\r\n\r\n").map(|(_, body)| body.to_owned()).unwrap_or_default();
-    Ok((status, body))
+    let url = format!("http://localhost{path}");
+    let response = timeout(Duration::from_secs(2), request_at(addr, "GET", &url, &[], &[])).await;
+    let response = response.map_err(|_| anyhow!("no response from {addr}"))??;
+    Ok((response.status, response.text()))
 }

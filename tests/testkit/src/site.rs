@@ -21,8 +21,7 @@ use warren_test_netns::{Host, Lan};
 
 pub use self::fleet::{Fleet, HUB};
 use crate::direct::PASSWORD;
-use crate::node::{NodeProcess, binary, program};
-use crate::peers::child::Program;
+use crate::node::{NodeProcess, Serve, binary, sqlite};
 use crate::peers::{Ca, Dns, Port};
 use crate::poll::LONG_TIMEOUT;
 
@@ -46,7 +45,7 @@ pub struct Site {
     pub store: String,
     /// The password of every account.
     pub password: String,
-    /// Further flags of `serve`. One of the form `--NAME=VALUE` replaces the fixture's flag of that name.
+    /// Further flags of `serve`. Each replaces the fixture's flag of that name.
     pub flags: Vec<String>,
     pub env: Vec<(&'static str, OsString)>,
     /// The nodes' value for `nice`.
@@ -92,7 +91,7 @@ impl Site {
             is_benchmark: false,
             domain,
             binary: binary().unwrap(),
-            store: format!("sqlite:{}/rooms.db", dir.path().display()),
+            store: sqlite(&dir.path().join("rooms.db")),
             password: PASSWORD.to_owned(),
             flags: Vec::new(),
             env: Vec::new(),
@@ -261,38 +260,23 @@ impl Site {
     }
 
     async fn serve(&self, binary: &'static str, name: &str, socket: &str, ports: &Ports) -> NodeProcess {
-        let has_flag = |name: &str| self.flags.iter().any(|flag| flag.split('=').next() == Some(name));
-        let mut args = ["serve", "--c2s-tls=off"].map(str::to_owned).to_vec();
+        let mut serve = Serve::new(&self.store).member(name).binary(binary).on(self.host.as_ref());
+        serve = serve.admin(self.addr(&ports.admin)).path("socket", self.path(socket)).flag("dns", self.dns.addr());
+        serve = serve.flag("http", self.addr(&ports.http)).flag("c2s", self.addr(&ports.c2s)).flag("c2s-tls", "off");
         if !self.is_benchmark {
-            args.push("--reconnect-max=500ms".to_owned());
+            serve = serve.flag("reconnect-max", "500ms");
         }
         if self.host.is_none() {
-            args.push(format!("--s2s={}", ports.s2s.addr()));
+            serve = serve.flag("s2s", ports.s2s.addr());
         }
-        for (flag, port) in [("http", &ports.http), ("c2s", &ports.c2s), ("admin", &ports.admin)] {
-            args.push(format!("--{flag}={}", self.addr(port)));
-        }
-        args.push(format!("--dns={}", self.dns.addr()));
-        args.push(format!("--store={}", self.store));
-        args.push(format!("--socket={}", self.path(socket).display()));
-        if !has_flag("--control") {
-            args.push(format!("--manifests={}", self.path("manifests").display()));
+        if !self.flags.iter().any(|flag| flag.split('=').next() == Some("--control")) {
+            serve = serve.path("manifests", self.path("manifests"));
         }
         if self.store.starts_with("postgres") {
-            args.push(format!("--name={name}"));
-            args.extend(["--ttl=20s", "--mesh=127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
+            serve = serve.flag("ttl", "20s");
         }
-        args.retain(|arg| !arg.split_once('=').is_some_and(|(name, _)| has_flag(name)));
-        args.extend_from_slice(&self.flags);
-        let mut program = Program { name: binary, env: self.env.clone(), ..program("muc-node", args).unwrap() };
-        if self.niceness > 0 {
-            program = program.through("nice", ["-n", &self.niceness.to_string()]);
-        }
-        if let Some(host) = &self.host {
-            program = program.on(host);
-        }
-        let started = NodeProcess::start_within(LONG_TIMEOUT, program, self.addr(&ports.admin)).await;
-        started.unwrap_or_else(|error| panic!("{}: {error:#}", self.domain))
+        serve = serve.args(&self.flags).env(&self.env).nice(self.niceness).ready_within(LONG_TIMEOUT);
+        serve.start().await.unwrap_or_else(|error| panic!("{}: {error:#}", self.domain))
     }
 
     pub fn is_running(&self) -> bool {

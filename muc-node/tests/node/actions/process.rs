@@ -191,13 +191,7 @@ mod system {
         let url = postgres.database_url().unwrap();
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let site = ComponentSite::for_acceptor(&acceptor);
-        let serve = |name: &str| {
-            let mut args = site.args();
-            let store = args.iter().position(|arg| arg == "--store").unwrap();
-            args[store + 1].clone_from(&url);
-            args.extend(["--name", name, "--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
-            NodeProcess::spawn(&args)
-        };
+        let serve = |name| site.command().store(&url).member(name).spawn();
         let active = serve("active");
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         let standby = serve("standby");

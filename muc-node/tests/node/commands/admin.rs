@@ -26,7 +26,7 @@ impl Service {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let site = ComponentSite::for_acceptor(&acceptor);
         let socket = site.dir.path().join("admin.sock").display().to_string();
-        let node = NodeProcess::spawn(&[site.args(), vec!["--socket".to_owned(), socket.clone()]].concat());
+        let node = site.command().flag("socket", &socket).spawn();
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
         link.join(BOB, &format!("{ROOM}/Bob"), TIMEOUT).await.unwrap();

@@ -209,7 +209,7 @@ async fn the_report_names_everything_that_is_left_behind() {
 async fn the_report_names_every_nickname_that_cannot_be_kept() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    serve_once(&acceptor, &site.args()).await;
+    serve_once(&acceptor, site.command()).await;
     let host = Host::new(&site);
     let room = "return { _data = { persistent = true }, _history = {},
         ['ann@x.lit'] = 'member', ['bob@x.lit'] = 'owner', ['cat@x.lit'] = 'member', ['Dan@x.lit'] = 'admin',

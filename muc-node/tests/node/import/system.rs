@@ -10,7 +10,7 @@ use warren_testkit::acceptor::Acceptor;
 use warren_testkit::peers::{Dns, Prosody, RunDir, User, body_of};
 
 use super::{DOMAIN, import, import_export_and_erase};
-use crate::common::{CommandOutput, ComponentSite, NodeProcess, SECRET, TIMEOUT, run};
+use crate::common::{CommandOutput, ComponentSite, SECRET, TIMEOUT, run};
 
 const PARTY: &str = "tea.party@rooms.wonderland.lit";
 const PASSWORD: &str = "secret";
@@ -218,17 +218,12 @@ async fn rooms_are_imported_exported_and_erased_on_postgresql() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
     let url = postgres.database_url().unwrap();
-    let mut args = site.args();
-    let store = args.iter().position(|arg| arg == "--store").unwrap();
-    args[store + 1].clone_from(&url);
-    args.extend(["--name", "one", "--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
-    import_export_and_erase(&site, &url, &args, &acceptor).await;
+    import_export_and_erase(&site, &url, &acceptor).await;
 
     crate::commands::restore::check_incomplete_restore_is_completed(&url, site.dir.path()).await;
 
     // Without a socket, the command cannot reach the node, as on another machine, and tries to open the store.
-    args.push("--socket=off".to_owned());
-    let node = NodeProcess::spawn(&args);
+    let node = site.command().store(&url).member("one").flag("socket", "off").spawn();
     let _link = acceptor.accept(TIMEOUT).await.unwrap();
     let busy = run(&["erase", "alice@wonderland.lit", "--yes", "--store", &url], site.dir.path()).await;
     assert!(busy.code == 1 && busy.err.contains("nodes are running on this database (one)"), "{}", busy.err);

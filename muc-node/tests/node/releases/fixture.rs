@@ -9,7 +9,7 @@ use warren_test_postgres::Server;
 use warren_testkit::acceptor::Acceptor;
 
 use super::listeners::Listeners;
-use crate::common::{CommandOutput, ComponentSite, NodeProcess, run};
+use crate::common::{CommandOutput, ComponentSite, NodeProcess, Serve, run};
 
 /// The component secret in all recorded manifests.
 const SECRET: &str = "s3cret-component";
@@ -146,19 +146,14 @@ pub struct Restored {
 }
 
 impl Restored {
-    /// The arguments that make a node serve the stored configuration, without manifests.
-    pub fn args(&self) -> Vec<String> {
-        let mut args = vec!["serve", "--store", &self.url, "--admin", "off"];
-        if self.url.starts_with("postgres") {
-            args.extend(["--name", "node-0", "--mesh", "127.0.0.1:0", "--mesh-plaintext"]);
-        }
-        args.into_iter().map(str::to_owned).chain(self.listeners.iter().flat_map(Listeners::flags)).collect()
+    /// The command line of a node that serves the stored configuration, without manifests.
+    pub fn stored(&self) -> Serve {
+        Serve::new(&self.url).member("node-0").args(self.listeners.iter().flat_map(Listeners::flags))
     }
 
     /// Starts this build with the release's manifests.
     pub fn serve(&self) -> NodeProcess {
-        let manifests = vec!["--manifests".to_owned(), self.site.manifests().display().to_string()];
-        NodeProcess::spawn(&[self.args(), manifests].concat())
+        self.stored().path("manifests", self.site.manifests()).spawn()
     }
 
     /// Runs a command on the store and requires it to succeed.

@@ -4,11 +4,10 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
-use tokio::time::timeout;
 use warren_testkit::direct::Connector;
 use warren_testkit::peers::Port;
 
-use crate::common::TIMEOUT;
+use crate::web::client::http;
 
 /// The domain of the accounts in all fixtures.
 pub const DOMAIN: &str = "people.wonderland.lit";
@@ -59,14 +58,10 @@ impl Listeners {
 
     /// Sends a request such as `GET /` with one further header line, and returns the status and the body.
     pub async fn http(&self, request: &str, header: &str, body: &str) -> (u16, String) {
-        let mut socket = TcpStream::connect(self.http.addr()).await.unwrap();
-        let head = format!("Host: {HOST}\r\nOrigin: http://{HOST}\r\nConnection: close\r\n{header}");
-        let request = format!("{request} HTTP/1.1\r\n{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
-        socket.write_all(request.as_bytes()).await.unwrap();
-        let mut response = String::new();
-        timeout(TIMEOUT, socket.read_to_string(&mut response)).await.expect("a response").unwrap();
-        let (head, body) = response.split_once("\r\n\r\n").unwrap();
-        (head.split(' ').nth(1).unwrap().parse().unwrap(), body.to_owned())
+        let origin = format!("http://{HOST}");
+        let headers = [("Host", HOST), ("Origin", &origin), header.split_once(": ").unwrap()];
+        let response = http(self.http.addr(), request, &headers, body).await;
+        (response.status, response.body)
     }
 }
 

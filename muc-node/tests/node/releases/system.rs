@@ -22,7 +22,6 @@ use super::network::Network;
 use super::paired::PairedFixture;
 use super::people::PeopleFixture;
 use super::upgraded::{check_all, check_backlog_arrives, restore};
-use crate::common::NodeProcess;
 use crate::crowd::{Crowd, Pace};
 
 const ROOMS: usize = 20;
@@ -137,7 +136,7 @@ async fn check_mixed_federation(fixture: &Fixture) {
     let (old, new) = (previous_binary(), binary().unwrap());
     for binaries in [[old, new], [new, old]] {
         let sites = restore(fixture).await;
-        let _nodes = [0, 1].map(|n| NodeProcess::spawn_with(binaries[n], &sites[n].args()));
+        let _nodes = [0, 1].map(|n| sites[n].stored().binary(binaries[n]).spawn());
         let mut network = Network::partitioned(&format!("{binaries:?}"), &sites).await;
         check_backlog_arrives(fixture, &sites, &mut network).await;
     }

@@ -60,7 +60,7 @@ async fn moving_a_manifest_into_a_subdirectory_does_not_destroy_its_room() {
     let mut refused = site.serve();
     assert!(!refused.wait_for_exit().await.success() && refused.log().contains(refusal), "{}", refused.log());
 
-    let node = NodeProcess::spawn(&[site.args(), vec!["--recursive".to_owned()]].concat());
+    let node = site.command().args(["--recursive"]).spawn();
     let _link = acceptor.accept(TIMEOUT).await.unwrap();
     fs::remove_file(moved).unwrap();
     let checked = check(&site, &[]).await;
@@ -186,9 +186,7 @@ async fn control_api_refuses_to_open_a_room_that_is_not_loaded() {
     link.expect("leave", TIMEOUT, |s| s.attr("type") == Some("unavailable")).await.unwrap();
     node.kill().await;
 
-    let args =
-        ["serve", "--store", &site.store_url(), "--admin", "off", "--control", "127.0.0.1:0", "--control-plaintext"];
-    let node = NodeProcess::spawn(&args.map(str::to_owned));
+    let node = site.serve_controlled();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let control = crate::control::client(&node).await;
     site.write_manifest("tea.yaml", &room("tea", "title: Tea"));

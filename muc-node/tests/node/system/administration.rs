@@ -45,20 +45,10 @@ impl SharedSite {
     }
 
     async fn serve(&self, name: &str, ttl: &str) -> (NodeProcess, Client) {
-        let node = NodeProcess::spawn(&[
-            "serve".to_owned(),
-            format!("--manifests={}", self.site.manifests().display()),
-            format!("--store={}", self.url),
-            format!("--socket={}", self.site.dir.path().display()),
-            format!("--name={name}"),
-            format!("--ttl={ttl}"),
-            "--admin=off".to_owned(),
-            "--mesh=127.0.0.1:0".to_owned(),
-            format!("--mesh-name={}", pki::NAME),
-            format!("--tls-cert={}", self.tls.cert.display()),
-            format!("--tls-key={}", self.tls.key.display()),
-            format!("--tls-ca={}", self.tls.ca.display()),
-        ]);
+        let Files { cert, key, ca } = self.tls.clone();
+        let serve = self.site.command().store(&self.url).path("socket", self.site.dir.path()).flag("ttl", ttl);
+        let serve = serve.flag("name", name).flag("mesh", "127.0.0.1:0").flag("mesh-name", pki::NAME);
+        let node = serve.mutual_tls(&[cert, key, ca]).spawn();
         let api = connect(&node).await;
         (node, api)
     }

@@ -14,7 +14,7 @@ use warren_testkit::direct::files;
 use warren_testkit::peers::Port;
 use warren_testkit::site::{Fleet, HUB, Site};
 
-use crate::common::{NodeProcess, TIMEOUT, eventually, get};
+use crate::common::{Serve, TIMEOUT, eventually, get};
 use crate::search::search_in;
 
 /// Runs SQL in the site's database on the shared server.
@@ -94,13 +94,9 @@ async fn busy_node_opens_no_more_connections_than_documented() -> Result<()> {
 
 async fn assert_start_fails(store: &str, remedy: &str) {
     let site = Site::new("hq.fleet.example").await;
-    let line = format!(
-        "serve --store={store} --manifests={} --name=a --mesh=127.0.0.1:0 --mesh-plaintext --admin=off --socket=off \
-         --s2s=127.0.0.1:0 --c2s=127.0.0.1:0 --http=127.0.0.1:0 --c2s-tls=off --dns={}",
-        site.path("manifests").display(),
-        site.dns.addr()
-    );
-    let mut node = NodeProcess::spawn(&line.split(' ').map(str::to_owned).collect::<Vec<_>>());
+    let serve = Serve::new(store).member("a").path("manifests", site.path("manifests")).flag("dns", site.dns.addr());
+    let listeners = ["--s2s=127.0.0.1:0", "--c2s=127.0.0.1:0", "--http=127.0.0.1:0", "--c2s-tls=off", "--socket=off"];
+    let mut node = serve.args(listeners).spawn();
     assert_eq!(node.wait_for_exit().await.code(), Some(1));
     node.wait_for_log(remedy).await;
     assert!(!node.log().contains("check its"), "{}", node.log());

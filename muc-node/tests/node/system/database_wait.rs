@@ -6,17 +6,14 @@ use tokio::task::spawn_blocking;
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::Acceptor;
 
-use crate::common::{ALICE, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT, get, groupchat};
+use crate::common::{ALICE, ComponentSite, ROOM, SECRET, Serve, TIMEOUT, get, groupchat};
 
-fn serve(store: &str, more: &[&str]) -> NodeProcess {
-    let args = ["serve", "--store", store, "--admin", "127.0.0.1:0", "--mesh", "127.0.0.1:0", "--mesh-plaintext"];
-    let more = ["--name", "node", "--socket", "off"].iter().chain(more);
-    NodeProcess::spawn(&args.iter().chain(more).map(|arg| (*arg).to_owned()).collect::<Vec<_>>())
+fn serve(store: &str) -> Serve {
+    Serve::new(store).member("node").flag("socket", "off")
 }
 
 #[tokio::test]
 async fn node_waits_for_its_database_but_exits_if_it_is_rejected() {
-    const CONTROL: [&str; 3] = ["--control", "127.0.0.1:0", "--control-plaintext"];
     let start_and_stop = || {
         let postgres = Server::start(Durability::Memory).unwrap();
         let url = postgres.database_url().unwrap();
@@ -27,12 +24,11 @@ async fn node_waits_for_its_database_but_exits_if_it_is_rejected() {
     let (postgres, url) = spawn_blocking(start_and_stop).await.unwrap();
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    let manifests = site.manifests().display().to_string();
-    let patient = serve(&url, &["--manifests", &manifests, "--wait-for-store"]);
-    let mut impatient = serve(&url, &["--manifests", &manifests]);
+    let patient = serve(&url).path("manifests", site.manifests()).args(["--wait-for-store"]).spawn();
+    let mut impatient = serve(&url).path("manifests", site.manifests()).spawn();
     let separator = if url.contains('?') { '&' } else { '?' };
-    let mut misconfigured = serve(&format!("{url}{separator}dbname=nowhere"), &CONTROL);
-    let mut stopped = serve(&url, &CONTROL);
+    let mut misconfigured = serve(&format!("{url}{separator}dbname=nowhere")).controlled().spawn();
+    let mut stopped = serve(&url).controlled().spawn();
 
     assert_eq!(impatient.wait_for_exit().await.code(), Some(1), "{}", impatient.log());
     for node in [&patient, &misconfigured, &stopped] {
@@ -63,7 +59,7 @@ async fn node_without_its_database_stops_within_the_grace_period_of_a_pod() {
     let (postgres, url) = spawn_blocking(start).await.unwrap();
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    let mut node = serve(&url, &["--manifests", &site.manifests().display().to_string()]);
+    let mut node = serve(&url).path("manifests", site.manifests()).spawn();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
 

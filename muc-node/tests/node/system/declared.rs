@@ -53,11 +53,8 @@ async fn send_to_each_room(link: &mut Link, rooms: usize, stanza: impl Fn(&str, 
 
 /// Starts a node and returns the time that it took to become ready.
 async fn start_until_ready(site: &ComponentSite, acceptor: &Acceptor) -> (NodeProcess, Link, Duration) {
-    let store = site.store_url();
-    let args =
-        ["serve", "--store", &store, "--admin", "127.0.0.1:0", "--control", "127.0.0.1:0", "--control-plaintext"];
     let start = Instant::now();
-    let node = NodeProcess::spawn(&args.map(str::to_owned));
+    let node = site.serve_controlled();
     let link = acceptor.accept(TIMEOUT).await.unwrap();
     let admin = node.wait_for_admin().await;
     while get(admin, "/ready").await.0 != 200 {

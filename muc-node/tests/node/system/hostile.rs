@@ -47,9 +47,7 @@ async fn start() -> (Acceptor, ComponentSite, NodeProcess) {
     // The raw socket in these tests does not respond to liveness pings.
     let yaml = manifest(acceptor.addr().unwrap()).replacen("spec:\n", "spec:\n  timers: {liveness: 10m}\n", 1);
     site.write_manifest("site.yaml", &yaml);
-    let mut args = site.args();
-    args.extend(["--reconnect-max", "2ms"].map(str::to_owned));
-    let node = NodeProcess::spawn(&args);
+    let node = site.command().flag("reconnect-max", "2ms").spawn();
     (acceptor, site, node)
 }
 

@@ -46,13 +46,7 @@ impl SharedSite {
     }
 
     fn serve(&self, name: &str) -> NodeProcess {
-        let ttl = format!("{}s", self.ttl.as_secs());
-        let mut args = self.site.args();
-        let store = args.iter().position(|arg| arg == "--store").unwrap();
-        args[store + 1].clone_from(&self.url);
-        args.extend(["--name", name, "--ttl", &ttl, "--reconnect-max", "100ms"].map(str::to_owned));
-        args.extend(["--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(str::to_owned));
-        NodeProcess::spawn(&args)
+        self.site.member(&self.url, name, self.ttl).spawn()
     }
 
     /// Starts an active node with Alice and Bob in the room, then a standby.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use warren_testkit::site::{SERVICE_FILE, Site};
 
-use super::client::{Response, Xmpp, http, submit};
+use super::client::{Response, connect_as, connect_session, http, submit};
 use super::site::WebSite;
 
 /// The path of the link in a command's output or on a page.
@@ -39,16 +39,15 @@ async fn link_of_init_creates_one_administrator_who_sets_a_topic_until_dismissed
     let session = http(addr, "GET /session", &[("Cookie", login.cookie())], "").await.json();
     assert!(session["admin"] == true && session["nick"] == "Sam Lee", "{session}");
 
-    let mut sam = Xmpp::with_session(addr, login.cookie()).await;
-    sam.join(ROOM, "Sam").await;
-    let topic =
-        format!("<message xmlns='jabber:client' type='groupchat' to='{ROOM}'><subject>Watch</subject></message>");
-    sam.send(&topic).await;
-    assert!(sam.expect("Watch").await.contains("type='groupchat'"));
+    let mut sam = connect_session(addr, login.cookie()).await;
+    sam.join(ROOM, "Sam").await.unwrap();
+    let topic = format!("<message type='groupchat' to='{ROOM}'><subject>Watch</subject></message>");
+    sam.send(&topic).await.unwrap();
+    assert!(sam.skip_to("Watch").await.contains("type='groupchat'"));
     site.ok(&format!("account set-groups {} --none", session["jid"].as_str().unwrap())).await;
-    sam.expect("role='participant'").await;
-    sam.send(&topic).await;
-    sam.expect("forbidden").await;
+    sam.skip_to("role='participant'").await;
+    sam.send(&topic).await.unwrap();
+    sam.skip_to("forbidden").await;
 
     site.ok(&format!("account delete {} --yes", session["jid"].as_str().unwrap())).await;
     site.start().await;
@@ -139,15 +138,15 @@ async fn sign_up_takes_over_no_account() {
 
 async fn check_reset(site: &WebSite) {
     let cookie = site.add_account("bob").await;
-    let mut native = Xmpp::log_in(site.addr, "bob@example.test", "correct-horse").await.unwrap();
+    let mut native = connect_as(site.addr, "bob@example.test", "correct-horse").await.unwrap();
     let link = link_in(&site.ok("account reset bob").await);
     assert_eq!(site.get(&link, "").await.status, 200);
     assert_eq!(site.get("/session", &cookie).await.status, 200);
 
     race(site.addr, &link).await;
-    native.expect("not-authorized").await;
+    native.skip_to("not-authorized").await;
     assert_eq!(site.get("/session", &cookie).await.status, 401);
-    assert!(Xmpp::log_in(site.addr, "bob@example.test", "correct-horse").await.is_none());
+    assert!(connect_as(site.addr, "bob@example.test", "correct-horse").await.is_none());
     // Neither a visit nor a later password removes the notice.
     for password in ["battery-staple", "correct-horse"] {
         let login = submit(site.addr, "/login", "", &format!("username=bob&password={password}")).await;

@@ -1,14 +1,14 @@
 //! The forms of the account page.
 
-use super::client::{Xmpp, http, submit};
+use super::client::{connect_as, connect_session, http, submit};
 use super::site::WebSite;
 
 #[tokio::test]
 async fn password_change_needs_the_current_one_and_ends_only_the_other_sessions() {
     let site = WebSite::on_loopback("").await;
     let cookie = site.add_account("bob").await;
-    let mut own = Xmpp::with_session(site.addr, &cookie).await;
-    let mut native = Xmpp::log_in(site.addr, "bob@example.test", "correct-horse").await.unwrap();
+    let mut own = connect_session(site.addr, &cookie).await;
+    let mut native = connect_as(site.addr, "bob@example.test", "correct-horse").await.unwrap();
     let other = submit(site.addr, "/login", "", "username=bob&password=correct-horse").await;
     for (form, status) in
         [("current=wrong&password=battery-staple", 403), ("current=correct-horse&password=short", 400)]
@@ -19,12 +19,12 @@ async fn password_change_needs_the_current_one_and_ends_only_the_other_sessions(
 
     let change = "current=correct-horse&password=battery-staple";
     assert_eq!(submit(site.addr, "/account", &cookie, change).await.status, 303);
-    native.expect("not-authorized").await;
+    native.skip_to("not-authorized").await;
     assert_eq!(site.get("/session", other.cookie()).await.status, 401);
     assert_eq!(site.get("/session", &cookie).await.status, 200);
-    own.iq("type='get'", "<ping xmlns='urn:xmpp:ping'/>").await;
-    assert!(Xmpp::log_in(site.addr, "bob@example.test", "correct-horse").await.is_none());
-    assert!(Xmpp::log_in(site.addr, "bob@example.test", "battery-staple").await.is_some());
+    own.ask("get", None, "<ping xmlns='urn:xmpp:ping'/>").await;
+    assert!(connect_as(site.addr, "bob@example.test", "correct-horse").await.is_none());
+    assert!(connect_as(site.addr, "bob@example.test", "battery-staple").await.is_some());
 
     let declared = site.log_in().await;
     assert_eq!(submit(site.addr, "/account", &declared, change).await.status, 400);
@@ -46,10 +46,10 @@ async fn name_and_avatar_reach_the_clients() {
     let page = site.get("/account", &cookie).await.body;
     assert!(page.contains(&image) && !page.contains("<b>"), "{page}");
 
-    let mut ann = Xmpp::with_session(site.addr, &cookie).await;
-    assert!(ann.iq("type='get'", "<vCard xmlns='vcard-temp'/>").await.contains(&image));
+    let mut ann = connect_session(site.addr, &cookie).await;
+    assert!(ann.ask("get", None, "<vCard xmlns='vcard-temp'/>").await.contains(&image));
     submit(site.addr, "/account", &cookie, "avatar=").await;
-    assert!(!ann.iq("type='get'", "<vCard xmlns='vcard-temp'/>").await.contains("PHOTO"));
+    assert!(!ann.ask("get", None, "<vCard xmlns='vcard-temp'/>").await.contains("PHOTO"));
 }
 
 #[tokio::test]
@@ -62,7 +62,7 @@ async fn user_can_end_only_their_own_sessions() {
         ("User-Agent", "Mozilla/5.0 (Linux; Android 10; K) AppleWebKit/537.36 Chrome/130.0.0.0 Mobile Safari/537.36"),
     ];
     let phone = http(site.addr, "POST /login", &headers, "username=ann&password=correct-horse").await;
-    let mut stream = Xmpp::with_session(site.addr, phone.cookie()).await;
+    let mut stream = connect_session(site.addr, phone.cookie()).await;
     let laptop = site.log_in().await;
     let page = site.get("/account", &laptop).await.body;
     assert!(page.contains("Chrome on Android") && page.contains("This browser"), "{page}");
@@ -71,7 +71,7 @@ async fn user_can_end_only_their_own_sessions() {
     submit(site.addr, "/account", &site.add_account("bob").await, &format!("end={id}")).await;
     assert_eq!(site.get("/session", phone.cookie()).await.status, 200);
     submit(site.addr, "/account", &laptop, &format!("end={id}")).await;
-    stream.expect("not-authorized").await;
+    stream.skip_to("not-authorized").await;
     assert_eq!(site.get("/session", phone.cookie()).await.status, 401);
     assert_eq!(site.get("/session", &laptop).await.status, 200);
 }

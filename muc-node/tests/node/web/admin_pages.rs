@@ -8,7 +8,7 @@ use warren_store::{Options, StoreError};
 use warren_testkit::site::SERVICE_FILE;
 
 use super::account_links::{link_in, redeem};
-use super::client::{Response, Xmpp, http, submit};
+use super::client::{Response, connect_session, http, submit};
 use super::site::{ROOM, WebSite};
 use crate::common::eventually;
 
@@ -95,7 +95,7 @@ async fn stale_login_and_cross_site_form_can_use_no_route() {
         })
     });
     // The session's token is an XMPP password, but must not renew its own login.
-    drop(Xmpp::with_session(site.addr, &root).await);
+    drop(connect_session(site.addr, &root).await);
     for password in ["wrong", root.split_once('=').unwrap().1] {
         assert_eq!(submit(site.addr, CONFIRM.0, &root, &format!("password={password}")).await.status, 403);
     }
@@ -182,7 +182,7 @@ async fn webhook_is_shown_once_stored_as_a_hash_and_refused_after_its_revocation
     let post = async || http(site.addr, &format!("POST {path}"), &[], "all is well").await.status;
     let mut ann = site.occupant().await;
     assert_eq!(post().await, 200);
-    assert!(ann.expect("all is well").await.contains("/Night Watch"));
+    assert!(ann.skip_to("all is well").await.contains("/Night Watch"));
 
     let list = site.get(WEBHOOKS, &root).await;
     assert_eq!(list.body.matches("name=\"revoke\"").count(), 1, "the declared webhook has no button");
@@ -239,13 +239,13 @@ async fn invitation_names_a_damaged_link_a_lookalike_and_inherited_memberships()
     eventually("a refusal", async || invite(cyrillic).await.body.contains("looks like the account ann")).await;
     assert!(invite("user=Ann+Lee").await.body.contains("ann.lee"));
 
-    let mut sam = Xmpp::with_session(site.addr, &site.add_account("sam").await).await;
+    let mut sam = connect_session(site.addr, &site.add_account("sam").await).await;
     let room = ROOM.replace("ops@", "sams@");
-    sam.join(&room, "Sam").await;
+    sam.join(&room, "Sam").await.unwrap();
     let form = "<x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_persistentroom'><value>1</value></field></x>";
     let query = format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>");
-    sam.send(&format!("<iq xmlns='jabber:client' type='set' id='configure' to='{room}'>{query}</iq>")).await;
-    assert!(sam.expect("'configure'").await.contains("type='result'"));
+    sam.send(&format!("<iq type='set' id='configure' to='{room}'>{query}</iq>")).await.unwrap();
+    assert!(sam.skip_to("'configure'").await.contains("type='result'"));
     site.ok("account delete sam --yes").await;
     assert!(invite("user=sam").await.body.contains("already a member of 1 room"));
 }

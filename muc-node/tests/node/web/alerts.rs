@@ -25,7 +25,7 @@ async fn messages<const N: usize>(webhook: &str, bodies: [Value; N]) -> [String;
     for body in bodies {
         let response = http(site.addr, &format!("POST /hooks/ops/{webhook}/{TOKEN}"), &[], &body.to_string()).await;
         assert_eq!(response.status, 200, "{response:?}");
-        messages.push(ann.expect("<body>").await);
+        messages.push(ann.skip_to("<body>").await);
     }
     messages.try_into().unwrap()
 }

@@ -1,17 +1,15 @@
-//! Minimal clients for HTTP and for XMPP over WebSocket.
+//! Requests and logins as a browser makes them.
 
 use std::fmt::Write;
 use std::net::SocketAddr;
 
-use data_encoding::BASE64;
-use futures::{SinkExt, StreamExt};
 use serde_json::Value;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::client::ClientRequestBuilder;
-use tokio_tungstenite::tungstenite::{self, Message};
-use tokio_tungstenite::{WebSocketStream, client_async};
+use tokio_tungstenite::{WebSocketStream, client_async, tungstenite};
+use warren_testkit::direct::DirectClient;
 
 use crate::common::TIMEOUT;
 
@@ -74,83 +72,34 @@ pub async fn submit(addr: SocketAddr, path: &str, cookie: &str, form: &str) -> R
     http(addr, &format!("POST {path}"), &headers, form).await
 }
 
-/// An XMPP stream over WebSocket.
-pub struct Xmpp(WebSocketStream<TcpStream>);
-
-impl Xmpp {
-    /// Returns the HTTP status if the handshake is refused.
-    pub async fn connect(addr: SocketAddr, origin: Option<&str>) -> Result<Self, u16> {
-        let url = format!("ws://localhost:{}/xmpp-websocket", addr.port());
-        let mut request = ClientRequestBuilder::new(url.parse().unwrap()).with_sub_protocol("xmpp");
-        if let Some(origin) = origin {
-            request = request.with_header("Origin", origin);
-        }
-        match client_async(request, TcpStream::connect(addr).await.unwrap()).await {
-            Ok((socket, _)) => Ok(Self(socket)),
-            Err(tungstenite::Error::Http(response)) => Err(response.status().as_u16()),
-            Err(error) => panic!("{error}"),
-        }
+/// Opens a WebSocket for XMPP. Returns the HTTP status if the handshake is refused.
+pub async fn websocket(addr: SocketAddr, origin: Option<&str>) -> Result<WebSocketStream<TcpStream>, u16> {
+    let url = format!("ws://localhost:{}/xmpp-websocket", addr.port());
+    let mut request = ClientRequestBuilder::new(url.parse().unwrap()).with_sub_protocol("xmpp");
+    if let Some(origin) = origin {
+        request = request.with_header("Origin", origin);
     }
-
-    /// Returns `None` if the password is refused.
-    pub async fn log_in(addr: SocketAddr, jid: &str, password: &str) -> Option<Self> {
-        let (user, domain) = jid.split_once('@').unwrap();
-        let open = format!("<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='{domain}' version='1.0'/>");
-        let mut xmpp = Self::connect(addr, None).await.unwrap();
-        xmpp.send(&open).await;
-        xmpp.expect("mechanisms").await;
-        let plain = BASE64.encode(format!("\0{user}\0{password}").as_bytes());
-        xmpp.send(&format!("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>{plain}</auth>")).await;
-        if !xmpp.expect("xmpp-sasl").await.starts_with("<success") {
-            return None;
-        }
-        xmpp.send(&open).await;
-        xmpp.expect("xmpp-bind").await;
-        xmpp.send("<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>")
-            .await;
-        xmpp.expect("<jid>").await;
-        Some(xmpp)
+    match client_async(request, TcpStream::connect(addr).await.unwrap()).await {
+        Ok((socket, _)) => Ok(socket),
+        Err(tungstenite::Error::Http(response)) => Err(response.status().as_u16()),
+        Err(error) => panic!("{error}"),
     }
+}
 
-    /// Logs in with the credentials that `/session` gives the web client.
-    pub async fn with_session(addr: SocketAddr, cookie: &str) -> Self {
-        let session = http(addr, "GET /session", &[("Cookie", cookie)], "").await.json();
-        Self::log_in(addr, session["jid"].as_str().unwrap(), session["password"].as_str().unwrap()).await.unwrap()
+/// Logs in over a WebSocket. Returns `None` if the password is refused.
+pub async fn connect_as(addr: SocketAddr, jid: &str, password: &str) -> Option<DirectClient> {
+    let (user, domain) = jid.split_once('@').unwrap();
+    let mut client = DirectClient::open_websocket(websocket(addr, None).await.unwrap(), domain).await.unwrap();
+    if let Err(error) = client.authenticate(user, password).await {
+        assert!(error.to_string().contains("<failure"), "{error:#}");
+        return None;
     }
+    client.bind("").await.unwrap();
+    Some(client)
+}
 
-    pub async fn send(&mut self, xml: &str) {
-        self.0.send(Message::text(xml)).await.unwrap();
-    }
-
-    /// Sends an IQ with further `attributes`, and returns the response.
-    pub async fn iq(&mut self, attributes: &str, payload: &str) -> String {
-        self.send(&format!("<iq xmlns='jabber:client' id='request' {attributes}>{payload}</iq>")).await;
-        self.expect("id='request'").await
-    }
-
-    /// Sends `count` WebSocket pings of the maximum size.
-    pub async fn ping(&mut self, count: usize) {
-        for _ in 0..count {
-            self.0.feed(Message::Ping(vec![0; 125].into())).await.unwrap();
-        }
-        self.0.flush().await.unwrap();
-    }
-
-    pub async fn join(&mut self, room: &str, nick: &str) {
-        let muc = "<x xmlns='http://jabber.org/protocol/muc'/>";
-        self.send(&format!("<presence xmlns='jabber:client' to='{room}/{nick}'>{muc}</presence>")).await;
-        self.expect("<subject").await;
-    }
-
-    /// Skips elements until one contains `text`, and returns that one.
-    pub async fn expect(&mut self, text: &str) -> String {
-        let mut skipped = Vec::new();
-        loop {
-            match timeout(TIMEOUT, self.0.next()).await {
-                Ok(Some(Ok(Message::Text(element)))) if element.contains(text) => return element.to_string(),
-                Ok(Some(Ok(message))) => skipped.push(message),
-                end => panic!("expected {text:?}, but got {end:?} after {skipped:#?}"),
-            }
-        }
-    }
+/// Logs in with the credentials that `/session` gives the web client.
+pub async fn connect_session(addr: SocketAddr, cookie: &str) -> DirectClient {
+    let session = http(addr, "GET /session", &[("Cookie", cookie)], "").await.json();
+    connect_as(addr, session["jid"].as_str().unwrap(), session["password"].as_str().unwrap()).await.unwrap()
 }

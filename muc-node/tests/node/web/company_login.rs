@@ -16,9 +16,10 @@ use serde_json::json;
 use url::Url;
 
 use self::mock::{CLIENT_SECRET, Fields, Mock};
-use super::client::{Response, Xmpp, http, submit};
+use super::client::{Response, connect_as, http, submit};
 use super::site::WebSite;
 use crate::common::eventually;
+use warren_testkit::direct::DirectClient;
 
 /// The settings of a site, as entries of maps in YAML's flow style.
 #[derive(Clone, Copy, Default)]
@@ -106,8 +107,8 @@ impl Member {
     }
 
     /// Logs in with the app password.
-    async fn connect(&self, site: &WebSite) -> Option<Xmpp> {
-        Xmpp::log_in(site.addr, &self.jid, &self.app_password).await
+    async fn connect(&self, site: &WebSite) -> Option<DirectClient> {
+        connect_as(site.addr, &self.jid, &self.app_password).await
     }
 
     async fn await_access(&self, site: &WebSite) {

@@ -12,10 +12,11 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 use warren_testkit::direct::Connector;
+use warren_testkit::direct::DirectClient;
 use warren_testkit::node::binary;
 use warren_testkit::peers::Port;
 
-use super::client::{Xmpp, http, submit};
+use super::client::{connect_as, connect_session, http, submit, websocket};
 use crate::common::{TIMEOUT, eventually, run};
 
 /// A running `muc-node dev` on free ports.
@@ -76,12 +77,12 @@ impl Dev {
 }
 
 /// Logs in through the start page's guest form, and joins the room that the web client would open.
-async fn guest_in_lobby(site: SocketAddr, nick: &str) -> (Xmpp, String) {
+async fn guest_in_lobby(site: SocketAddr, nick: &str) -> (DirectClient, String) {
     let joined = submit(site, "/guest", "", &format!("nick={nick}")).await;
     let session = http(site, "GET /session", &[("Cookie", joined.cookie())], "").await.json();
     let room = session["rooms"][0].as_str().unwrap_or_else(|| panic!("no room in {session}")).to_owned();
-    let mut guest = Xmpp::with_session(site, joined.cookie()).await;
-    guest.join(&room, nick).await;
+    let mut guest = connect_session(site, joined.cookie()).await;
+    guest.join(&room, nick).await.unwrap();
     (guest, room)
 }
 
@@ -91,9 +92,8 @@ async fn two_sites_share_the_lobby_until_ctrl_c() {
     let (mut alice, hq_room) = guest_in_lobby(dev.sites[0], "Alice").await;
     let (mut bob, ship_room) = guest_in_lobby(dev.sites[1], "Bob").await;
     assert_eq!([&hq_room, &ship_room], ["lobby@rooms.hq.localhost", "lobby@rooms.ship.localhost"]);
-    bob.send(&format!("<message xmlns='jabber:client' type='groupchat' to='{ship_room}'><body>ahoy</body></message>"))
-        .await;
-    assert!(alice.expect("ahoy").await.contains("/Bob"));
+    bob.send(&format!("<message type='groupchat' to='{ship_room}'><body>ahoy</body></message>")).await.unwrap();
+    assert!(alice.skip_to("ahoy").await.contains("/Bob"));
     dev.stop().await;
 }
 
@@ -138,8 +138,8 @@ async fn guest_creates_a_room_under_the_chosen_domain_and_other_origins_are_refu
     let dev = Dev::start(&["--domain=dev.test", "--room-domain=chat.dev.test"]).await;
     let (mut guest, room) = guest_in_lobby(dev.sites[0], "Alice").await;
     assert_eq!(room, "lobby@chat.dev.test");
-    guest.join("mine@chat.dev.test", "Alice").await;
-    assert_eq!(Xmpp::connect(dev.sites[0], Some("https://other.example")).await.err(), Some(403));
+    guest.join("mine@chat.dev.test", "Alice").await.unwrap();
+    assert_eq!(websocket(dev.sites[0], Some("https://other.example")).await.err(), Some(403));
     dev.stop().await;
 }
 
@@ -177,8 +177,8 @@ async fn accounts_of_two_sites_administer_and_find_each_other() {
         assert!(session["admin"] == is_admin && session["conversations"] == true, "{session}");
         assert!(session["rooms"].to_string().contains("lobby@"), "{session}");
     }
-    let mut alice = Xmpp::log_in(dev.sites[0], "alice@hq.localhost", "warren-demo").await.unwrap();
+    let mut alice = connect_as(dev.sites[0], "alice@hq.localhost", "warren-demo").await.unwrap();
     let search = "<people xmlns='urn:warren:people:0' search='dave'/>";
-    eventually("the ship's people", async || alice.iq("type='get'", search).await.contains("RV Aurora")).await;
+    eventually("the ship's people", async || alice.ask("get", None, search).await.contains("RV Aurora")).await;
     dev.stop().await;
 }

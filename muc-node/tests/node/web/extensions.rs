@@ -1,6 +1,8 @@
 //! What the web client needs from a node: read positions, unread counts, the list of people and the cache's settings.
 
-use super::client::{Xmpp, http, submit};
+use warren_testkit::direct::DirectClient;
+
+use super::client::{connect_session, http, submit};
 use super::site::{ROOM, TOKEN, WebSite};
 use crate::common::run;
 
@@ -10,7 +12,7 @@ fn pubsub(request: &str) -> String {
     format!("<pubsub xmlns='http://jabber.org/protocol/pubsub'>{request}</pubsub>")
 }
 
-async fn publish_position(client: &mut Xmpp, chat: &str, id: &str) -> String {
+async fn publish_position(client: &mut DirectClient, chat: &str, id: &str) -> String {
     let position =
         format!("<displayed xmlns='{DISPLAYED}'><stanza-id xmlns='urn:xmpp:sid:0' by='{chat}' id='{id}'/></displayed>");
     let request = format!(
@@ -18,11 +20,11 @@ async fn publish_position(client: &mut Xmpp, chat: &str, id: &str) -> String {
          <x xmlns='jabber:x:data' type='submit'><field var='pubsub#access_model'><value>whitelist</value></field></x>\
          </publish-options>"
     );
-    client.iq("type='set'", &pubsub(&request)).await
+    client.ask("set", None, &pubsub(&request)).await
 }
 
-async fn search(client: &mut Xmpp, text: &str) -> String {
-    client.iq("type='get'", &format!("<people xmlns='urn:warren:people:0' search='{text}'/>")).await
+async fn search(client: &mut DirectClient, text: &str) -> String {
+    client.ask("get", None, &format!("<people xmlns='urn:warren:people:0' search='{text}'/>")).await
 }
 
 #[tokio::test]
@@ -31,40 +33,39 @@ async fn read_position_reaches_only_the_other_devices_of_its_account() {
     let mut laptop = site.occupant().await;
     let mut phone = site.occupant().await;
     let caps = "<c xmlns='http://jabber.org/protocol/caps' node='phone' ver='1'/>";
-    phone.send(&format!("<presence xmlns='jabber:client'>{caps}</presence>")).await;
-    phone.expect("caps-1").await;
+    phone.send(&format!("<presence>{caps}</presence>")).await.unwrap();
+    phone.skip_to("caps-1").await;
     let features =
         format!("<query xmlns='http://jabber.org/protocol/disco#info'><feature var='{DISPLAYED}+notify'/></query>");
-    phone.send(&format!("<iq xmlns='jabber:client' type='result' id='caps-1'>{features}</iq>")).await;
+    phone.send(&format!("<iq type='result' id='caps-1'>{features}</iq>")).await.unwrap();
     let items = pubsub(&format!("<items node='{DISPLAYED}'/>"));
-    assert!(phone.iq("type='get'", &items).await.contains("type='result'"));
+    assert!(phone.ask("get", None, &items).await.contains("type='result'"));
 
     for (chat, id) in [(ROOM, "first"), ("dev@rooms.example.test", "other"), (ROOM, "second")] {
         assert!(publish_position(&mut laptop, chat, id).await.contains("type='result'"));
-        assert!(phone.expect("pubsub#event").await.contains(id));
+        assert!(phone.skip_to("pubsub#event").await.contains(id));
     }
     assert!(publish_position(&mut laptop, "@", "third").await.contains("bad-request"));
-    let stored = phone.iq("type='get'", &items).await;
+    let stored = phone.ask("get", None, &items).await;
     assert_eq!(["first", "other", "second"].map(|id| stored.contains(id)), [false, true, true]);
-    let mut bob = Xmpp::with_session(site.addr, &site.add_account("bob").await).await;
-    assert!(bob.iq("type='get' to='ann@example.test'", &items).await.contains("item-not-found"));
+    let mut bob = connect_session(site.addr, &site.add_account("bob").await).await;
+    assert!(bob.ask("get", Some("ann@example.test"), &items).await.contains("item-not-found"));
 
-    laptop.iq("type='set'", &pubsub(&format!("<retract node='{DISPLAYED}'><item id='{ROOM}'/></retract>"))).await;
-    assert!(!phone.iq("type='get'", &items).await.contains("second"));
+    laptop.ask("set", None, &pubsub(&format!("<retract node='{DISPLAYED}'><item id='{ROOM}'/></retract>"))).await;
+    assert!(!phone.ask("get", None, &items).await.contains("second"));
 }
 
 #[tokio::test]
 async fn unread_count_stops_at_its_limit_and_says_so() {
     let site = WebSite::on_loopback("limits: {webhookPostsPerMinute: 6000}").await;
     let post = format!("POST /hooks/ops/alerts/{TOKEN}");
-    let mut ann = Xmpp::with_session(site.addr, &site.log_in().await).await;
-    let get = format!("type='get' to='{ROOM}'");
+    let mut ann = connect_session(site.addr, &site.log_in().await).await;
     for (count, more) in [(510, false), (1000, true)] {
         for _ in 0..17 {
             let responses = futures::future::join_all((0..30).map(|_| http(site.addr, &post, &[], "@Ann look"))).await;
             assert!(responses.iter().all(|response| response.status == 200), "{responses:?}");
         }
-        let result = ann.iq(&get, "<unread xmlns='urn:warren:unread:0' nick='ann'/>").await;
+        let result = ann.ask("get", Some(ROOM), "<unread xmlns='urn:warren:unread:0' nick='ann'/>").await;
         assert!(
             result.contains(&format!("count='{count}'")) && result.contains(&format!("mentions='{count}'")),
             "{result}"
@@ -72,7 +73,7 @@ async fn unread_count_stops_at_its_limit_and_says_so() {
         assert_eq!(result.contains("more='true'"), more);
     }
     let words = format!("<unread xmlns='urn:warren:unread:0'>{}</unread>", "<word>a</word>".repeat(21));
-    assert!(ann.iq(&get, &words).await.contains("bad-request"));
+    assert!(ann.ask("get", Some(ROOM), &words).await.contains("bad-request"));
 }
 
 #[tokio::test]
@@ -102,7 +103,7 @@ async fn check_search(site: &WebSite) {
     site.add_account("joanna").await;
     assert_eq!(run(&["account", "disable", "joanna", "--socket=admin.sock"], site.dir.path()).await.code, 0);
     let guest = submit(site.addr, "/guest", "", "nick=Anna").await;
-    let mut guest = Xmpp::with_session(site.addr, guest.cookie()).await;
+    let mut guest = connect_session(site.addr, guest.cookie()).await;
     for text in ["", "bob@example.test"] {
         assert!(search(&mut guest, text).await.contains("forbidden"));
     }

@@ -1,6 +1,8 @@
 //! A guest link opens only the room for which it was created.
 
-use super::client::{Xmpp, http, submit};
+use warren_testkit::direct::DirectClient;
+
+use super::client::{connect_session, http, submit};
 use super::site::{ROOM, WebSite};
 
 /// Returns the path of a new link.
@@ -9,8 +11,8 @@ async fn create_link(site: &WebSite, room: &str) -> String {
     url.trim()[url.find("/invite/").unwrap()..].to_owned()
 }
 
-async fn redeem(site: &WebSite, link: &str) -> Xmpp {
-    Xmpp::with_session(site.addr, submit(site.addr, link, "", "nick=Visitor").await.cookie()).await
+async fn redeem(site: &WebSite, link: &str) -> DirectClient {
+    connect_session(site.addr, submit(site.addr, link, "", "nick=Visitor").await.cookie()).await
 }
 
 #[tokio::test]
@@ -18,15 +20,15 @@ async fn link_and_its_guests_end_with_a_temporary_room() {
     const MEETING: &str = "meeting@rooms.example.test";
     let site = WebSite::on_loopback("guests: Invited").await;
     let mut ann = site.occupant().await;
-    ann.join(MEETING, "Ann").await;
+    ann.join(MEETING, "Ann").await.unwrap();
     let link = create_link(&site, MEETING).await;
     let mut guest = redeem(&site, &link).await;
 
-    ann.send(&format!("<presence xmlns='jabber:client' type='unavailable' to='{MEETING}/Ann'/>")).await;
-    ann.expect("unavailable").await;
-    ann.join(MEETING, "Ann").await;
+    ann.send(&format!("<presence type='unavailable' to='{MEETING}/Ann'/>")).await.unwrap();
+    ann.skip_to("unavailable").await;
+    ann.join(MEETING, "Ann").await.unwrap();
     assert_eq!(http(site.addr, &format!("GET {link}"), &[], "").await.status, 404);
-    guest.expect("the guest access has expired").await;
+    guest.skip_to("the guest access has expired").await;
 }
 
 #[tokio::test]
@@ -37,8 +39,8 @@ async fn link_for_a_declared_room_works_before_and_after_its_first_use() {
     for nick in ["First", "Second"] {
         let mut guest = redeem(&site, &link).await;
         let muc = "<x xmlns='http://jabber.org/protocol/muc'/>";
-        guest.send(&format!("<presence xmlns='jabber:client' to='{ROOM}/{nick}'>{muc}</presence>")).await;
-        let presence = guest.expect("code='110'").await;
+        guest.send(&format!("<presence to='{ROOM}/{nick}'>{muc}</presence>")).await.unwrap();
+        let presence = guest.skip_to("code='110'").await;
         assert!(presence.contains("affiliation='member'"), "{presence}");
         guests.push(guest);
     }

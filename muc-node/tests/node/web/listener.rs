@@ -3,16 +3,19 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use futures::{SinkExt, StreamExt};
 use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
+use tokio_tungstenite::tungstenite::Message;
 use warren_testkit::peers::{Ca, Port};
 
-use super::client::{Xmpp, exchange, http, submit};
+use super::client::{connect_session, exchange, http, submit, websocket};
 use super::site::{ROOM, WebSite};
-use crate::common::run;
+use crate::common::{TIMEOUT, run};
 
 #[tokio::test]
 async fn session_starts_with_the_right_password_and_ends_at_logout() {
@@ -23,10 +26,10 @@ async fn session_starts_with_the_right_password_and_ends_at_logout() {
     assert_eq!(http(site.addr, "GET /chat", &[], "").await.header("location"), "/");
 
     let cookie = site.log_in().await;
-    let mut xmpp = Xmpp::with_session(site.addr, &cookie).await;
+    let mut xmpp = connect_session(site.addr, &cookie).await;
     assert!(http(site.addr, "GET /account", &[("Cookie", &cookie)], "").await.body.contains("ann@example.test"));
     assert_eq!(submit(site.addr, "/logout", &cookie, "").await.status, 303);
-    xmpp.expect("not-authorized").await;
+    xmpp.skip_to("not-authorized").await;
     assert_eq!(http(site.addr, "GET /session", &[("Cookie", &cookie)], "").await.status, 401);
     assert!(!site.node().log().contains(cookie.split_once('=').unwrap().1));
 }
@@ -52,7 +55,7 @@ async fn other_websites_can_neither_connect_nor_submit_forms() {
         ("http://localhost:1", Some(403)),
         ("null", Some(403)),
     ] {
-        assert_eq!(Xmpp::connect(site.addr, Some(origin)).await.err(), refusal, "{origin}");
+        assert_eq!(websocket(site.addr, Some(origin)).await.err(), refusal, "{origin}");
     }
     let cookie = site.log_in().await;
     for origin in [&[("Origin", "https://app.example.test")][..], &[]] {
@@ -137,9 +140,14 @@ async fn oversized_headers_and_forms_are_refused() {
 #[tokio::test]
 async fn websocket_pings_count_as_input_before_login() {
     let site = WebSite::on_loopback("").await;
-    let mut xmpp = Xmpp::connect(site.addr, None).await.unwrap();
-    xmpp.ping(520).await;
-    xmpp.expect("too much input before authentication").await;
+    let mut socket = websocket(site.addr, None).await.unwrap();
+    for _ in 0..520 {
+        socket.feed(Message::Ping(vec![0; 125].into())).await.unwrap();
+    }
+    socket.flush().await.unwrap();
+    let texts = socket.filter_map(async |message| message.ok()?.into_text().ok());
+    let texts: Vec<_> = timeout(TIMEOUT, texts.collect()).await.expect("the node closes the connection");
+    assert!(texts.iter().any(|text| text.contains("too much input before authentication")), "{:?}", texts.last());
 }
 
 #[tokio::test]
@@ -162,7 +170,7 @@ async fn guest_link_admits_a_guest_to_its_room() {
     let joined = submit(site.addr, path, "", "nick=Gus").await;
     let session = http(site.addr, "GET /session", &[("Cookie", joined.cookie())], "").await.json();
     assert_eq!((&session["nick"], &session["rooms"][0]), (&"Gus".into(), &ROOM.into()));
-    Xmpp::with_session(site.addr, joined.cookie()).await.join(ROOM, "Gus").await;
+    connect_session(site.addr, joined.cookie()).await.join(ROOM, "Gus").await.unwrap();
     let again = http(site.addr, &format!("GET {path}"), &[("Cookie", joined.cookie())], "").await;
     assert_eq!(again.header("location"), "/chat");
 }

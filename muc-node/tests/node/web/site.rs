@@ -5,9 +5,10 @@ use std::ops::Deref;
 
 use anyhow::ensure;
 use tokio::net::TcpStream;
+use warren_testkit::direct::DirectClient;
 use warren_testkit::site::{SERVICE_FILE, Site};
 
-use super::client::{Response, Xmpp, http, submit};
+use super::client::{Response, connect_session, http, submit};
 use crate::common::{NodeProcess, retry};
 
 pub const ROOM: &str = "ops@rooms.example.test";
@@ -109,19 +110,11 @@ stringData: {{accounts: 'ann:correct-horse', token: '{TOKEN}'}}
     }
 
     /// Ann, as an occupant of [`ROOM`].
-    pub async fn occupant(&self) -> Xmpp {
-        let mut ann = Xmpp::with_session(self.addr, &self.log_in().await).await;
-        ann.join(ROOM, "Ann").await;
+    pub async fn occupant(&self) -> DirectClient {
+        let mut ann = connect_session(self.addr, &self.log_in().await).await;
+        ann.join(ROOM, "Ann").await.unwrap();
         ann
     }
-}
-
-/// The arguments for a node whose only listener for users is at `http`.
-pub fn serve_args(manifests: &str, store: &str, http: SocketAddr) -> Vec<String> {
-    let http = http.to_string();
-    ["serve", "--manifests", manifests, "--store", store, "--admin=127.0.0.1:0", "--c2s=off", "--http", &http]
-        .map(str::to_owned)
-        .to_vec()
 }
 
 pub async fn await_ready(node: &NodeProcess, addr: SocketAddr) {

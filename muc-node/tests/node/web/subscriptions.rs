@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 use warren_testkit::push::{self, PushService};
 
-use super::client::{Response, Xmpp, http, submit};
+use super::client::{Response, connect_session, http, submit};
 use super::site::{ROOM, TOKEN, WebSite};
 
 async fn start() -> (WebSite, PushService) {
@@ -103,23 +103,23 @@ async fn occupant_gets_a_push_only_for_a_message_that_stays_unseen() {
     let join = async |name: &str| {
         let cookie = site.add_account(name).await;
         subscribe(&site, &cookie, &service, name).await;
-        let mut client = Xmpp::with_session(site.addr, &cookie).await;
-        client.join(ROOM, name).await;
+        let mut client = connect_session(site.addr, &cookie).await;
+        client.join(ROOM, name).await.unwrap();
         client
     };
     let mut reading = join("reading").await;
     let _idle = join("idle").await;
     let mut ann = site.occupant().await;
     let body = "<body>@reading @idle lunch?</body>";
-    ann.send(&format!("<message xmlns='jabber:client' type='groupchat' to='{ROOM}'>{body}</message>")).await;
+    ann.send(&format!("<message type='groupchat' to='{ROOM}'>{body}</message>")).await.unwrap();
 
-    let message = reading.expect("lunch?").await;
+    let message = reading.skip_to("lunch?").await;
     let attributes = message.split("<stanza-id").nth(1).unwrap().split("/>").next().unwrap();
     let position = format!(
         "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:xmpp:mds:displayed:0'><item id='{ROOM}'>\
          <displayed xmlns='urn:xmpp:mds:displayed:0'><stanza-id{attributes}/></displayed></item></publish></pubsub>"
     );
-    assert!(reading.iq("type='set'", &position).await.contains("type='result'"));
+    assert!(reading.ask("set", None, &position).await.contains("type='result'"));
     assert_eq!(service.next().await.recipient, "idle");
     assert!(service.next_within(Duration::from_millis(500)).await.is_none());
 }

@@ -13,13 +13,13 @@ async fn post_with_the_token_is_stored_and_delivered() {
     let headers = [("Authorization", bearer.as_str()), ("Host", "chat.internal")];
     let response = http(site.addr, "POST /hooks/ops/alerts", &headers, "build <1> passed").await;
     assert_eq!((response.status, &response.json()["state"]), (200, &"stored".into()));
-    let message = ann.expect("build &lt;1&gt; passed").await;
+    let message = ann.skip_to("build &lt;1&gt; passed").await;
     assert!(message.contains(&format!("{ROOM}/Alertmanager")), "{message}");
     assert!(message.contains(response.json()["id"].as_str().unwrap()), "{message}");
 
     let slack = r#"{"text": "from Slack's format", "username": "Ann"}"#;
     assert_eq!(http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &[], slack).await.status, 200);
-    assert!(ann.expect("from Slack").await.contains("/Alertmanager"));
+    assert!(ann.skip_to("from Slack").await.contains("/Alertmanager"));
     assert!(!site.node().log().contains(TOKEN));
 }
 
@@ -105,7 +105,7 @@ async fn bodies_of_common_senders_arrive_as_text() {
     ] {
         let headers = [("Content-Type", content_type)];
         let response = http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &headers, body).await;
-        let outcome = if response.status == 200 { ann.expect("<body>").await } else { response.body };
+        let outcome = if response.status == 200 { ann.skip_to("<body>").await } else { response.body };
         if !outcome.contains(expected) {
             garbled.push((expected, outcome));
         }
@@ -125,7 +125,7 @@ async fn only_a_firing_alert_with_a_listed_severity_is_urgent() {
             {"status": status, "labels": {"severity": severity}},
         ]});
         http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &[], &body.to_string()).await;
-        let message = ann.expect("[FIRING").await;
+        let message = ann.skip_to("[FIRING").await;
         assert_eq!(message.contains(URGENT), is_urgent, "{message}");
     }
 }
@@ -138,7 +138,7 @@ async fn urgent_post_above_the_limit_is_delivered_normally_with_a_warning() {
     for earlier in 0..20 {
         let response = http(site.addr, &format!("POST /hooks/ops/siren/{TOKEN}"), &[], "Fire on deck").await;
         let is_warned = response.json()["warning"].is_string();
-        assert_eq!(ann.expect("Fire on deck").await.contains(URGENT), !is_warned);
+        assert_eq!(ann.skip_to("Fire on deck").await.contains(URGENT), !is_warned);
         if is_warned {
             return assert!(earlier >= 5 && response.status == 200, "{earlier}: {response:?}");
         }

@@ -41,7 +41,7 @@ pub fn deliveries() -> Result<Vec<Bound>> {
     block_on(async {
         let mut sites = Vec::new();
         for config in configs()? {
-            let server = Server::of_node(config.start().await?)?;
+            let server = Server::of_node(config.start().await?);
             sites.push((Users::join(&server, Layout { rooms: 100, size: 5 }).await?, server));
         }
         let mut rates = [Vec::new(), Vec::new()];

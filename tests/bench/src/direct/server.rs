@@ -68,7 +68,7 @@ enum Process {
 impl Server {
     pub async fn start(product: Product) -> Result<Self> {
         let (pid, process) = match product {
-            Product::Warren => return Self::of_node(start_node().await?),
+            Product::Warren => return Ok(Self::of_node(start_node().await?)),
             Product::Prosody | Product::Ejabberd => start_xmpp_server(product).await?,
             Product::Ngircd => {
                 let server = Ngircd::start().await?;
@@ -78,9 +78,9 @@ impl Server {
         Ok(Self { product, pid: pid.with_context(|| format!("{product} has exited"))?, process })
     }
 
-    pub fn of_node(node: DirectNode) -> Result<Self> {
+    pub fn of_node(node: DirectNode) -> Self {
         let pid = node.pid();
-        Ok(Self { product: Product::Warren, pid, process: Process::Warren(Box::new(node)) })
+        Self { product: Product::Warren, pid, process: Process::Warren(Box::new(node)) }
     }
 
     /// Starts a PostgreSQL server and `size` nodes, which get the users in round-robin order. `pid` is the first node's.

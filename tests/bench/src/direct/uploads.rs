@@ -35,7 +35,7 @@ async fn measure(config: DirectConfig, [memory_label, latency_label]: [&'static 
     let megabytes = megabytes.context("UPLOAD_MB is not a number")?;
     let content = files::noise(usize::try_from(megabytes)? * 1_000_000, 0);
     let port = Port::reserve()?;
-    let server = Server::of_node(config.uploads(&port, "").start().await?)?;
+    let server = Server::of_node(config.uploads(&port, "").start().await?);
     let node = server.node().context("the server is not a node")?;
     let mut users = Users::join(&server, LATENCY_LAYOUT).await?;
     let quiet = users.send_steadily().await?;

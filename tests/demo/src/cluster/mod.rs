@@ -98,7 +98,7 @@ impl Scenario {
         self.page(&mut bob, &mut carol).await?;
 
         self.transcript.narrate("RETURN: a new, empty cluster gets the manifests of east, and nothing else");
-        frozen_node.kill().await?;
+        frozen_node.kill9().await?;
         self.start_cluster(EAST).await?;
         self.clusters[EAST].apply_room().await?;
         let applied = Instant::now();

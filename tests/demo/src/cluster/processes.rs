@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use warren_cluster::{ApiServer, Kubectl, definitions, eventually_slow};
-use warren_testkit::node;
+use warren_testkit::node::{self, NodeProcess, Serve, sqlite};
 use warren_testkit::peers::{Ca, Child};
 
 use super::manifests::{CONTROL_HOST, ROOM, ROOM_NAME, SERVICE_NAMESPACE, Site, TEAM_NAMESPACE};
@@ -22,7 +22,7 @@ pub struct Cluster {
     pub name: &'static str,
     kubectl: Kubectl,
     operator: Child,
-    node: Child,
+    node: NodeProcess,
     // Declared last, because its directory holds the node's store.
     api: ApiServer,
 }
@@ -85,8 +85,8 @@ impl Cluster {
 
     /// Ends the cluster and deletes its data. Returns the frozen node, because killing it would close its connections,
     /// which would tell the other sites.
-    pub async fn destroy_silently(mut self) -> Result<Child> {
-        self.node.signal("STOP")?;
+    pub async fn destroy_silently(mut self) -> Result<NodeProcess> {
+        self.node.child().signal("STOP")?;
         self.operator.kill().await?;
         self.api.shut_down().await?;
         Ok(self.node)
@@ -109,24 +109,18 @@ fn start_operator(api: &ApiServer) -> Result<Child> {
     Child::start(node::program("warren-operator", args)?)
 }
 
-fn start_node(site: &Site, dir: &Path, sites_ca: &Ca, control_ca: &Ca, dns: SocketAddr) -> Result<Child> {
-    let site_certificate = sites_ca.dir().join(site.room_domain());
-    let control_certificate = control_ca.dir().join(CONTROL_HOST);
-    let args = [
-        "serve".to_owned(),
-        "--admin=127.0.0.1:0".to_owned(),
-        format!("--name={}", site.name),
-        format!("--store=sqlite:{}", dir.join("rooms.sqlite").display()),
-        format!("--dns={dns}"),
-        format!("--c2s={}", site.c2s.addr()),
-        format!("--http={}", site.http.addr()),
-        format!("--s2s={}", site.s2s.addr()),
-        format!("--s2s-cert={}.crt", site_certificate.display()),
-        format!("--s2s-key={}.key", site_certificate.display()),
-        format!("--control={}", site.control.addr()),
-        format!("--tls-cert={}.crt", control_certificate.display()),
-        format!("--tls-key={}.key", control_certificate.display()),
-        format!("--tls-ca={}", control_ca.path().display()),
-    ];
-    Child::start(node::program("muc-node", args)?)
+fn start_node(site: &Site, dir: &Path, sites_ca: &Ca, control_ca: &Ca, dns: SocketAddr) -> Result<NodeProcess> {
+    let site_file = |extension| sites_ca.dir().join(format!("{}.{extension}", site.room_domain()));
+    let control_file = |extension| control_ca.dir().join(format!("{CONTROL_HOST}.{extension}"));
+    Serve::new(&sqlite(&dir.join("rooms.sqlite")))
+        .flag("name", site.name)
+        .flag("dns", dns)
+        .flag("c2s", site.c2s.addr())
+        .flag("http", site.http.addr())
+        .flag("s2s", site.s2s.addr())
+        .path("s2s-cert", site_file("crt"))
+        .path("s2s-key", site_file("key"))
+        .flag("control", site.control.addr())
+        .mutual_tls(&[control_file("crt"), control_file("key"), control_ca.path()])
+        .spawn_with_admin()
 }

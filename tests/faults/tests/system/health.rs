@@ -194,7 +194,8 @@ async fn set_fault(pair: &mut Pair, fault: &Fault, broken: bool) -> Result<()> {
         Fault::PeerOutage => pair.restart(DOWN).await,
         Fault::Edit(side, right, wrong) => {
             if broken { pair.edit(side, right, wrong) } else { pair.edit(side, wrong, right) }?;
-            pair.reload(side)
+            pair.reload(side);
+            Ok(())
         }
         Fault::WrongPin if broken => {
             pair.kill(DOWN).await?;
@@ -203,7 +204,8 @@ async fn set_fault(pair: &mut Pair, fault: &Fault, broken: bool) -> Result<()> {
         }
         Fault::WrongPin => {
             pair.edit(DOWN, &wrong_pin(), "auth: {}")?;
-            pair.reload(DOWN)
+            pair.reload(DOWN);
+            Ok(())
         }
         Fault::WrongCertificate => pair.install_certificate(UP, broken.then_some("other.wonderland.lit")),
         Fault::LostMachine => anyhow::bail!("a pair has no machine to lose"),

@@ -9,7 +9,6 @@ use std::time::Duration;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use data_encoding::BASE64;
 use minidom::Element;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
@@ -17,16 +16,14 @@ use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use tokio_tungstenite::WebSocketStream;
 use xmpp_parsers::ns;
 
-use crate::peers::xml::{Incoming, StreamReader, body_of, error_of};
+use super::transport::{Socket, Transport};
+use crate::peers::xml::{Incoming, body_of, error_of};
 
 /// How long the client waits for an expected element. It is generous because of busy machines.
 const TIMEOUT: Duration = Duration::from_secs(30);
-
-/// A plain or encrypted connection.
-pub trait Socket: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
-impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Socket for T {}
 
 /// Opens connections to one listener.
 #[derive(Clone, Debug)]
@@ -103,9 +100,8 @@ impl Connector {
 
 /// A client's stream. Dropping it closes the connection without ending the stream.
 pub struct DirectClient {
-    socket: Box<dyn Socket>,
+    transport: Transport,
     domain: String,
-    reader: StreamReader,
     /// The received elements that no call has taken.
     inbox: VecDeque<Element>,
     features: Element,
@@ -118,10 +114,18 @@ pub struct DirectClient {
 impl DirectClient {
     /// Opens a stream on `socket`, and waits for the stream features.
     pub async fn open(socket: Box<dyn Socket>, domain: &str) -> Result<Self> {
+        Self::over(Transport::Stream(socket, Box::default()), domain).await
+    }
+
+    /// Like [`Self::open`], as a browser connects.
+    pub async fn open_websocket(socket: WebSocketStream<TcpStream>, domain: &str) -> Result<Self> {
+        Self::over(Transport::WebSocket(Box::new(socket)), domain).await
+    }
+
+    async fn over(transport: Transport, domain: &str) -> Result<Self> {
         let mut client = Self {
-            socket,
+            transport,
             domain: domain.to_owned(),
-            reader: StreamReader::default(),
             inbox: VecDeque::new(),
             features: Element::bare("features", ns::STREAM),
             jid: String::new(),
@@ -134,10 +138,7 @@ impl DirectClient {
     }
 
     async fn restart(&mut self) -> Result<()> {
-        self.reader = StreamReader::default();
-        let (to, stream) = (&self.domain, ns::STREAM);
-        let header = format!("<stream:stream xmlns='jabber:client' xmlns:stream='{stream}' to='{to}' version='1.0'>");
-        self.send(&header).await?;
+        self.transport.open(&self.domain).await?;
         self.features = self.expect("the stream features", |element| element.is("features", ns::STREAM)).await?;
         Ok(())
     }
@@ -159,7 +160,10 @@ impl DirectClient {
 
     /// The connection, for a caller that reads the rest of the stream itself. Unread elements are lost.
     pub fn into_socket(self) -> Box<dyn Socket> {
-        self.socket
+        match self.transport {
+            Transport::Stream(socket, _) => socket,
+            Transport::WebSocket(_) => panic!("a WebSocket has no plain stream"),
+        }
     }
 
     /// Authenticates with SASL PLAIN. The error of a failed attempt contains the `<failure/>`.
@@ -174,9 +178,10 @@ impl DirectClient {
         self.restart().await
     }
 
-    /// Binds a resource. The node derives it from `resource`.
+    /// Binds a resource, which a node derives from `resource`. If that is empty, the server chooses one.
     pub async fn bind(&mut self, resource: &str) -> Result<()> {
-        let request = format!("<bind xmlns='{}'><resource>{resource}</resource></bind>", ns::BIND);
+        let resource = if resource.is_empty() { String::new() } else { format!("<resource>{resource}</resource>") };
+        let request = format!("<bind xmlns='{}'>{resource}</bind>", ns::BIND);
         let response = self.iq("set", None, &request).await?;
         let jid = response.get_child("bind", ns::BIND).and_then(|bind| bind.get_child("jid", ns::BIND));
         self.jid = jid.with_context(|| format!("cannot bind: {}", String::from(&response)))?.text();
@@ -204,20 +209,16 @@ impl DirectClient {
 
     /// Writes raw XML.
     pub async fn send(&mut self, xml: &str) -> Result<()> {
-        self.socket.write_all(xml.as_bytes()).await?;
-        Ok(self.socket.flush().await?)
+        self.transport.send(xml).await
     }
 
     /// Reads once. Returns false if nothing arrives before `until`, or if the stream has ended. Cancel-safe.
     async fn read(&mut self, until: Instant) -> Result<bool> {
-        let mut buffer = vec![0; 16 << 10];
         if self.ended {
             return Ok(false);
         }
-        let Ok(read) = timeout_at(until, self.socket.read(&mut buffer)).await else { return Ok(false) };
-        let length = read.unwrap_or(0);
-        self.ended = length == 0;
-        for item in self.reader.feed(&buffer[..length])? {
+        let Ok(items) = timeout_at(until, self.transport.read()).await else { return Ok(false) };
+        for item in items? {
             match item {
                 Incoming::Header(_) => {}
                 Incoming::End => self.ended = true,
@@ -230,7 +231,7 @@ impl DirectClient {
                 }
             }
         }
-        Ok(length > 0)
+        Ok(true)
     }
 
     /// Returns the next element, or `None` if the stream has ended. Fails if nothing arrives in `time`. Cancel-safe.
@@ -274,6 +275,23 @@ impl DirectClient {
                 bail!("{}: {cause} before {description}; newest first: {:.4000}", self.jid, last.join("\n"));
             }
         }
+    }
+
+    /// Discards elements until the XML of one contains `text`, and returns that XML. Panics if none arrives.
+    pub async fn skip_to(&mut self, text: &str) -> String {
+        let mut skipped = Vec::new();
+        loop {
+            match self.recv(TIMEOUT).await.map(|element| element.as_ref().map(String::from)) {
+                Ok(Some(xml)) if xml.contains(text) => return xml,
+                Ok(Some(xml)) => skipped.push(xml),
+                end => panic!("expected {text:?}, but got {end:?} after {skipped:#?}"),
+            }
+        }
+    }
+
+    /// Like [`Self::iq`], and returns the response as XML. Panics if none arrives.
+    pub async fn ask(&mut self, type_: &str, to: Option<&str>, payload: &str) -> String {
+        String::from(&self.iq(type_, to, payload).await.unwrap_or_else(|error| panic!("{error:#}")))
     }
 
     /// Waits for a message with this body.
@@ -330,7 +348,7 @@ impl DirectClient {
 
     /// Ends the stream, and waits for the node to end its own.
     pub async fn close(mut self) -> Result<()> {
-        self.send("</stream:stream>").await?;
+        self.transport.close().await?;
         self.collect(TIMEOUT).await?;
         ensure!(self.ended, "{}: the node has not ended its stream", self.jid);
         Ok(())

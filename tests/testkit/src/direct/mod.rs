@@ -6,7 +6,9 @@ mod crowd;
 pub mod files;
 mod node;
 pub mod relayed;
+mod transport;
 
-pub use client::{Connector, DirectClient, Socket};
+pub use client::{Connector, DirectClient};
 pub use crowd::{Crowd, CrowdConfig, read_archive};
 pub use node::{DOMAIN, DirectConfig, DirectNode, PASSWORD, ROOM, SERVICE};
+pub use transport::Socket;

@@ -10,8 +10,8 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 
 use super::{Connector, DirectClient};
-use crate::node::{NodeProcess, READY_TIMEOUT, program};
-use crate::peers::{Ca, Port, RunDir, child::Program};
+use crate::node::{NodeProcess, READY_TIMEOUT, Serve, sqlite};
+use crate::peers::{Ca, Port, RunDir};
 
 /// The domain of the accounts.
 pub const DOMAIN: &str = "wonderland.lit";
@@ -39,8 +39,8 @@ pub struct DirectConfig {
     pub manifests: String,
     /// Whether the node applies the manifests. Otherwise it serves what another node has stored.
     pub applies_manifests: bool,
-    /// The URL of a shared store. The default is a new SQLite file.
-    pub store: Option<String>,
+    /// The URL of a shared store, and the node's name on it. The default is a new SQLite file.
+    pub store: Option<(String, String)>,
     /// Further flags of `serve`.
     pub args: Vec<OsString>,
     /// Further environment variables. Unlike a flag, an earlier release ignores one that it does not know.
@@ -85,8 +85,8 @@ impl DirectConfig {
     /// Makes the node a member, called `name`, of the cluster on the PostgreSQL database at `url`.
     #[must_use]
     pub fn shared_store(mut self, url: &str, name: &str, ttl: &str) -> Self {
-        self.store = Some(url.to_owned());
-        self.args.extend(["--name", name, "--ttl", ttl, "--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(Into::into));
+        self.store = Some((url.to_owned(), name.to_owned()));
+        self.args.push(format!("--ttl={ttl}").into());
         self
     }
 
@@ -95,10 +95,9 @@ impl DirectConfig {
         let dir = RunDir::new()?;
         let ca = Ca::new(&dir.path().join("ca"))?;
         ca.issue_server_only(&[self.domain])?;
-        let ports = [Port::reserve()?, Port::reserve()?, Port::reserve()?];
+        let ports = [Port::reserve()?, Port::reserve()?];
         self.write_manifests(dir.path())?;
-        let program = self.program(dir.path(), &ca, &ports)?;
-        let process = NodeProcess::start_within(self.ready_timeout, program, ports[0].addr()).await?;
+        let process = self.serve(dir.path(), &ca, &ports).start().await?;
         Ok(DirectNode { process, config: self, ports, ca, dir })
     }
 
@@ -127,22 +126,20 @@ impl DirectConfig {
         Ok(std::fs::write(dir.join("site.yaml"), text.concat())?)
     }
 
-    fn program(&self, dir: &Path, ca: &Ca, ports: &[Port; 3]) -> Result<Program> {
-        let store = self.store.clone().unwrap_or_else(|| format!("sqlite:{}", dir.join("rooms.sqlite").display()));
-        let mut node = program("muc-node", ["--log-format", "text", "serve", "--store", &store])?;
-        node.name = self.binary.unwrap_or(node.name);
-        for (flag, port) in ["--admin", "--c2s", "--c2s-tls"].into_iter().zip(ports) {
-            node.args.extend([flag.into(), port.addr().to_string().into()]);
+    fn serve(&self, dir: &Path, ca: &Ca, [starttls, direct_tls]: &[Port; 2]) -> Serve {
+        let mut serve = match &self.store {
+            Some((url, name)) => Serve::new(url).member(name),
+            None => Serve::new(&sqlite(&dir.join("rooms.sqlite"))),
+        };
+        if self.applies_manifests {
+            serve = serve.path("manifests", dir.join("site.yaml"));
         }
         let file = |extension| ca.dir().join(format!("{}.{extension}", self.domain));
-        let files = [("--manifests", dir.join("site.yaml")), ("--c2s-cert", file("crt")), ("--c2s-key", file("key"))];
-        let files = files.into_iter().skip(usize::from(!self.applies_manifests));
-        node.args.extend(files.flat_map(|(flag, path)| [flag.into(), path.into_os_string()]));
-        node.args.extend_from_slice(&self.args);
+        serve = serve.flag("c2s", starttls.addr()).flag("c2s-tls", direct_tls.addr());
+        serve = serve.path("c2s-cert", file("crt")).path("c2s-key", file("key")).text_log().args(&self.args);
         // Nodes would otherwise compete for the default HTTP port. A flag in `args` overrides this.
-        node.env.push(("WARREN_HTTP", "off".into()));
-        node.env.extend_from_slice(&self.env);
-        Ok(node)
+        serve = serve.env(&[("WARREN_HTTP", "off".into())]).env(&self.env);
+        serve.binary(self.binary).ready_within(self.ready_timeout)
     }
 }
 
@@ -151,8 +148,8 @@ impl DirectConfig {
 pub struct DirectNode {
     process: NodeProcess,
     config: DirectConfig,
-    /// The ports for the admin listener, STARTTLS and direct TLS.
-    ports: [Port; 3],
+    /// The ports for STARTTLS and direct TLS.
+    ports: [Port; 2],
     ca: Ca,
     dir: RunDir,
 }
@@ -174,12 +171,12 @@ impl DerefMut for DirectNode {
 impl DirectNode {
     /// The address of the listener that offers STARTTLS.
     pub fn addr(&self) -> SocketAddr {
-        self.ports[1].addr()
+        self.ports[0].addr()
     }
 
     /// The address of the direct TLS listener.
     pub fn tls_addr(&self) -> SocketAddr {
-        self.ports[2].addr()
+        self.ports[1].addr()
     }
 
     /// The CA that has issued the node's certificate.
@@ -207,16 +204,5 @@ impl DirectNode {
         change(&mut self.config);
         self.config.write_manifests(self.dir.path())?;
         self.child().signal("HUP")
-    }
-
-    /// Restarts a stopped or killed node with the same store and ports, and waits until it is ready.
-    pub async fn start_again(&mut self) -> Result<()> {
-        self.process.restart(self.config.program(self.dir.path(), &self.ca, &self.ports)?).await
-    }
-
-    /// Like [`Self::start_again`], with another `muc-node` from now on.
-    pub async fn start_again_with(&mut self, binary: &'static str) -> Result<()> {
-        self.config.binary = Some(binary);
-        self.start_again().await
     }
 }

@@ -11,8 +11,7 @@ use warren_model::{Body, Generation, Object, ObjectKind, ObjectName, ServiceConf
 use warren_store::{Backend, Incarnation, Options, Sqlite, Work};
 
 use crate::acceptor::{Acceptor, Link};
-use crate::node::program;
-use crate::peers::Child;
+use crate::node::{NodeProcess, Serve, sqlite};
 use crate::story::SiteDecl;
 
 /// The time allowed from process start to a completed component handshake. It is generous because of busy machines.
@@ -23,7 +22,7 @@ const SECRET: &str = "secret";
 pub(super) struct Site {
     pub(super) domain: String,
     pub(super) link: Link,
-    node: Child,
+    node: NodeProcess,
     _acceptor: Acceptor,
 }
 
@@ -33,17 +32,10 @@ impl Site {
         let acceptor = Acceptor::bind(SECRET).await?;
         let store = dir.join(format!("{}.db", decl.name));
         populate_store(&store, decl, &component_transport(acceptor.addr()?))?;
-        let store = format!("sqlite:{}", store.display());
-        let mut child =
-            Child::start(program("muc-node", ["--log-format", "text", "serve", "--admin", "off", "--store", &store])?)?;
-        let link = match acceptor.accept(READY_TIMEOUT).await {
-            Ok(link) => link,
-            Err(error) => {
-                let alive = child.is_alive();
-                return Err(anyhow!("site {} (alive: {alive}): {error:#}\n{}", decl.name, child.report()));
-            }
-        };
-        Ok(Self { domain: decl.domain.to_string(), link, node: child, _acceptor: acceptor })
+        let node = Serve::new(&sqlite(&store)).text_log().flag("admin", "off").spawn();
+        let link = acceptor.accept(READY_TIMEOUT).await;
+        let link = link.with_context(|| format!("site {}\n{}", decl.name, node.report()))?;
+        Ok(Self { domain: decl.domain.to_string(), link, node, _acceptor: acceptor })
     }
 
     pub(super) fn is_busy(&self) -> bool {

@@ -1,14 +1,13 @@
 //! Configures and launches a `muc-node` process.
 
-use std::ffi::OsString;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, bail, ensure};
 use warren_test_netns::Host;
 
-use super::{Config, Node, NodeProcess, SharedStore, TransportMode, program};
-use crate::peers::{ComponentAccess, Port, Site, child::Program};
+use super::{Config, Node, Serve, SharedStore, sqlite};
+use crate::peers::{ComponentAccess, Port, Site};
 
 impl Config {
     /// The site that the node belongs to.
@@ -60,9 +59,9 @@ impl Config {
     /// Connects to the XMPP server through `addr`, which is usually a proxy. Valid only in component mode.
     #[must_use]
     pub fn through(mut self, addr: SocketAddr) -> Self {
-        match &mut self.mode {
-            TransportMode::Component(access) => access.addr = addr,
-            TransportMode::S2s(_) => self.errors.push("a node in S2S mode has no component connection".to_owned()),
+        match &mut self.component {
+            Some(access) => access.addr = addr,
+            None => self.errors.push("a node in S2S mode has no component connection".to_owned()),
         }
         self
     }
@@ -70,38 +69,29 @@ impl Config {
     /// In S2S mode, listens on `port` instead of the port of the site's first node.
     #[must_use]
     pub fn s2s_port(mut self, port: &Port) -> Self {
-        self.update_s2s_address("--s2s", |_| port.addr());
+        self.s2s = self.s2s.and(Some(port.addr()));
         self
     }
 
     /// Accepts direct clients on `port`. The manifests must also set `spec.clients`.
     #[must_use]
     pub fn client_port(mut self, port: &Port) -> Self {
-        self.listeners.push(("--c2s", port.addr()));
+        self.flags.push(format!("--c2s={}", port.addr()).into());
         self
     }
 
     /// Serves the web client and files on `port`.
     #[must_use]
     pub fn http_port(mut self, port: &Port) -> Self {
-        self.listeners.push(("--http", port.addr()));
+        self.flags.push(format!("--http={}", port.addr()).into());
         self
     }
 
     /// In S2S mode, resolves other servers through this DNS server.
     #[must_use]
     pub fn dns_server(mut self, dns: SocketAddr) -> Self {
-        self.update_s2s_address("--dns", |_| dns);
+        self.flags.push(format!("--dns={dns}").into());
         self
-    }
-
-    fn update_s2s_address(&mut self, flag: &str, change: impl FnOnce(SocketAddr) -> SocketAddr) {
-        if let TransportMode::S2s(args) = &mut self.mode
-            && let Some(index) = args.iter().position(|arg| arg == flag)
-            && let Some(addr) = args[index + 1].to_str().and_then(|addr| addr.parse().ok())
-        {
-            args[index + 1] = change(addr).to_string().into();
-        }
     }
 
     /// Makes the node use the PostgreSQL database at `url`, which it shares with other nodes. `node` is this node's
@@ -118,17 +108,8 @@ impl Config {
     #[must_use]
     pub fn on_host(mut self, host: &Host) -> Self {
         self.host = Some(host.clone());
-        self.update_s2s_address("--s2s", |addr| (Ipv4Addr::UNSPECIFIED, addr.port()).into());
+        self.s2s = self.s2s.map(|addr| (Ipv4Addr::UNSPECIFIED, addr.port()).into());
         self
-    }
-
-    /// The address of the admin listener. `port` is reserved only on this machine's loopback interface. The same number
-    /// is safe to use in the node's own network namespace, because nothing else runs there.
-    pub(super) fn admin(&self, port: &Port) -> SocketAddr {
-        match &self.host {
-            Some(host) => (host.addr(), port.number()).into(),
-            None => port.addr(),
-        }
     }
 
     /// Writes the manifests, starts the node and waits until it is ready.
@@ -136,17 +117,14 @@ impl Config {
     /// # Errors
     /// As [`Node::start`].
     pub async fn start(self) -> Result<Node> {
-        let admin = Port::reserve()?;
         self.write_manifests()?;
-        let addr = self.admin(&admin);
-        let process = NodeProcess::start(self.program(addr)?, addr).await?;
-        Ok(Node { config: self, process, _admin: admin })
+        Ok(Node { process: self.serve()?.start().await?, config: self })
     }
 
     pub(super) fn store_url(&self) -> String {
         match &self.shared {
             Some(shared) => shared.url.clone(),
-            None => format!("sqlite:{}", self.store().display()),
+            None => sqlite(&self.store()),
         }
     }
 
@@ -174,7 +152,7 @@ impl Config {
     /// Inserts the actual component address and secret into the MucService manifest, and leaves all other lines
     /// unchanged.
     fn with_component_access(&self, text: &str) -> Result<String> {
-        let TransportMode::Component(ComponentAccess { addr, secret, .. }) = &self.mode else {
+        let Some(ComponentAccess { addr, secret, .. }) = &self.component else {
             return Ok(text.to_owned());
         };
         let values = [("host", addr.ip().to_string()), ("port", addr.port().to_string()), ("secret", secret.clone())];
@@ -191,41 +169,20 @@ impl Config {
         Ok(lines.join("\n") + "\n")
     }
 
-    pub(super) fn program(&self, admin: SocketAddr) -> Result<Program> {
-        let store = self.store_url();
-        let member = self.shared.iter().flat_map(|shared| ["--name", &shared.node, "--ttl", &shared.ttl]);
-        let mesh = if self.shared.is_some() { self.mesh_args()? } else { Vec::new() };
-        let manifests = self.manifest_dir();
-        let mut node = program("muc-node", ["serve", "--store", &store, "--admin", &admin.to_string()])?;
-        node.name = self.binary.unwrap_or(node.name);
-        node.args.extend(member.map(Into::into));
-        node.args.extend(["--manifests".into(), manifests.into()].into_iter().chain(mesh));
-        if let TransportMode::S2s(args) = &self.mode {
-            node.args.extend_from_slice(args);
+    fn serve(&self) -> Result<Serve> {
+        let serve = Serve::new(&self.store_url()).path("manifests", self.manifest_dir());
+        let serve = serve.binary(self.binary).on(self.host.as_ref()).env(&[("WARREN_HTTP", "off".into())]);
+        let mut serve = self.flags.iter().fold(serve, |serve, flag| serve.args([flag]));
+        if let Some(addr) = self.s2s {
+            serve = serve.flag("s2s", addr);
         }
-        for &(flag, addr) in &self.listeners {
-            node.args.extend([flag, &addr.to_string()].map(Into::into));
-            node.env.push(("WARREN_HTTP", "off".into()));
-        }
-        if let Some(host) = &self.host {
-            node = node.on(host);
-        }
-        Ok(node)
-    }
-
-    /// The command-line flags for the connections between nodes (the mesh). These use plaintext on loopback, or mutual
-    /// TLS if the node runs on a separate host.
-    fn mesh_args(&self) -> Result<Vec<OsString>> {
-        let Some(host) = &self.host else {
-            return Ok(["--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(OsString::from).to_vec());
-        };
-        let [cert, key, ca] = crate::pki::ensure_files(self.dir.parent().unwrap_or(&self.dir))?;
-        let addr: SocketAddr = (host.addr(), 0).into();
-        let mut args = ["--mesh", &addr.to_string(), "--mesh-name", crate::pki::NAME].map(OsString::from).to_vec();
-        for (flag, file) in [("--tls-cert", cert), ("--tls-key", key), ("--tls-ca", ca)] {
-            args.extend([flag.into(), file.into_os_string()]);
-        }
-        Ok(args)
+        let Some(shared) = &self.shared else { return Ok(serve) };
+        serve = serve.flag("ttl", &shared.ttl);
+        let Some(host) = &self.host else { return Ok(serve.member(&shared.node)) };
+        // A mesh without TLS is allowed only on loopback.
+        let files = crate::pki::ensure_files(self.dir.parent().unwrap_or(&self.dir))?;
+        serve = serve.flag("name", &shared.node).flag("mesh", SocketAddr::from((host.addr(), 0)));
+        Ok(serve.flag("mesh-name", crate::pki::NAME).mutual_tls(&files))
     }
 
     fn manifest_dir(&self) -> PathBuf {

@@ -8,9 +8,8 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use tokio::time::{Instant, sleep};
 
-use super::{binary, get, program};
-use crate::peers::Child;
-use crate::peers::child::Program;
+use super::{Serve, get};
+use crate::peers::{Child, Port};
 use crate::poll::LONG_TIMEOUT;
 
 /// The time allowed from process start to readiness. It is generous because of busy machines.
@@ -24,46 +23,41 @@ const MAX_PREVIOUS_REPORTS: usize = 3;
 #[derive(Debug)]
 pub struct NodeProcess {
     child: Child,
-    /// `None` if the node has chosen the port itself.
-    admin: Option<SocketAddr>,
+    serve: Serve,
+    /// Keeps the port reserved across restarts.
+    _admin: Option<Port>,
     /// The last output of each earlier run, newest first.
     previous_reports: VecDeque<String>,
 }
 
 impl NodeProcess {
-    /// Starts `program`, whose admin listener is at `admin`, and waits until it is ready.
-    pub async fn start(program: Program, admin: SocketAddr) -> Result<Self> {
-        Self::start_within(READY_TIMEOUT, program, admin).await
+    pub(super) fn launch(serve: Serve, admin: Option<Port>) -> Result<Self> {
+        Ok(Self { child: Child::start(serve.program()?)?, serve, _admin: admin, previous_reports: VecDeque::new() })
     }
 
-    /// Like [`Self::start`], for a site that needs longer.
-    pub async fn start_within(timeout: Duration, program: Program, admin: SocketAddr) -> Result<Self> {
-        let mut process = Self { child: Child::start(program)?, admin: Some(admin), previous_reports: VecDeque::new() };
-        process.wait_until_ready(timeout).await?;
-        Ok(process)
-    }
-
-    /// Starts this build without waiting, for a test of the start itself.
-    pub fn spawn(args: &[String]) -> Self {
-        Self::spawn_with(binary().expect("muc-node is built"), args)
-    }
-
-    /// Like [`Self::spawn`], with another `muc-node`, such as that of an earlier release.
-    pub fn spawn_with(binary: &'static str, args: &[String]) -> Self {
-        let child = program("muc-node", args).and_then(|program| Child::start(Program { name: binary, ..program }));
-        Self { child: child.expect("muc-node starts"), admin: None, previous_reports: VecDeque::new() }
-    }
-
-    /// Replaces a process that has ended, and waits until the new one is ready.
-    pub(crate) async fn restart(&mut self, program: Program) -> Result<()> {
+    /// Replaces a process that has ended by one with the same command line, without waiting.
+    pub fn spawn_again(&mut self) -> Result<()> {
         ensure!(!self.child.is_alive(), "muc-node is still running\n{}", self.report());
         self.previous_reports.push_front(self.child.report());
         self.previous_reports.truncate(MAX_PREVIOUS_REPORTS);
-        self.child = Child::start(program)?;
-        self.wait_until_ready(READY_TIMEOUT).await
+        self.child = Child::start(self.serve.program()?)?;
+        Ok(())
     }
 
-    async fn wait_until_ready(&mut self, timeout: Duration) -> Result<()> {
+    /// Like [`Self::spawn_again`], and waits until the node is ready.
+    pub async fn start_again(&mut self) -> Result<()> {
+        self.spawn_again()?;
+        self.wait_until_ready().await
+    }
+
+    /// Like [`Self::start_again`], with another `muc-node` from now on.
+    pub async fn start_again_with(&mut self, binary: &'static str) -> Result<()> {
+        self.serve = self.serve.clone().binary(binary);
+        self.start_again().await
+    }
+
+    pub async fn wait_until_ready(&mut self) -> Result<()> {
+        let timeout = self.serve.ready_timeout;
         let end = Instant::now() + timeout;
         loop {
             let reason = match self.get("/ready").await {
@@ -83,7 +77,7 @@ impl NodeProcess {
 
     /// The address of the admin listener.
     pub fn admin(&self) -> SocketAddr {
-        self.admin.expect("a node that was spawned announces its address: use wait_for_admin")
+        self.serve.admin.expect("a node that was spawned announces its address: use wait_for_admin")
     }
 
     /// Waits until the node logs the address of its admin listener.
@@ -140,6 +134,11 @@ impl NodeProcess {
             assert!(Instant::now() < deadline, "no handler for SIGTERM");
             sleep(Duration::from_millis(1)).await;
         }
+    }
+
+    /// See [`Child::is_busy`].
+    pub fn is_busy(&self) -> bool {
+        self.child.is_busy()
     }
 
     /// The resident set size of the process.

@@ -20,7 +20,7 @@ use warren_store::{Backend, Incarnation, Postgres, PostgresOptions};
 use warren_test_postgres::Server;
 
 use crate::loopback::{configuration_writes, populate_store};
-use crate::node::{NodeProcess, program, s2s_args};
+use crate::node::{NodeProcess, Serve, s2s_args, sqlite};
 use crate::peers::{Ca, Dns, Port, RunDir, Site, User, World};
 use crate::story::{Fault, Harness, Observation, ObservationPoint, Scenario, SiteDecl, Topology, Until};
 
@@ -186,8 +186,9 @@ async fn transport(servers: &Servers, decl: &SiteDecl) -> Result<(Transport, Vec
     }
     let args = |port: Port| {
         let mut args = s2s_args(port.addr(), dns.addr(), world.ca(), &decl.domain)?;
-        if let (Some(other), Some(flag)) = (&servers.unrelated_ca, args.iter().position(|arg| arg == "--s2s-ca")) {
-            args[flag + 1] = other.path().into();
+        if let Some(other) = &servers.unrelated_ca {
+            args.retain(|arg| !arg.to_string_lossy().starts_with("--s2s-ca="));
+            args.push(format!("--s2s-ca={}", other.path().display()).into());
         }
         Ok((args, Some(port)))
     };
@@ -199,48 +200,29 @@ async fn transport(servers: &Servers, decl: &SiteDecl) -> Result<(Transport, Vec
     ))
 }
 
-/// Creates a site's database and writes the site's configuration to it. Returns a function that gives the command-line
-/// flags for node number `n`. The flags select the database. If the site's nodes share the database, the flags also let
-/// them connect to each other.
-fn create_store(
-    servers: &Servers,
-    decl: &SiteDecl,
-    transport: &Transport,
-    dir: &Path,
-) -> Result<impl Fn(usize) -> Vec<String>> {
-    let (url, shared) = match servers.postgres {
-        None => {
-            let file = dir.join(format!("{}.db", decl.name));
-            populate_store(&file, decl, transport)?;
-            (format!("sqlite:{}", file.display()), false)
-        }
-        Some(server) => {
-            let url = server.database_url()?;
-            let mut store = Postgres::open(&url, PostgresOptions::default())?;
-            let lane = store.take_over(Incarnation(1), UnixMs(1))?.lane;
-            store
-                .commit(lane, &configuration_writes(decl, transport))
-                .map_err(|error| anyhow!("cannot populate the site's store: {error}"))?;
-            (url, true)
-        }
+/// Creates a site's database with the site's configuration, and returns its URL.
+fn create_store(servers: &Servers, decl: &SiteDecl, transport: &Transport, dir: &Path) -> Result<String> {
+    let Some(server) = servers.postgres else {
+        let file = dir.join(format!("{}.db", decl.name));
+        populate_store(&file, decl, transport)?;
+        return Ok(sqlite(&file));
     };
-    Ok(move |n| {
-        let member = ["--name", &format!("node-{n}"), "--ttl", "3s", "--mesh", "127.0.0.1:0", "--mesh-plaintext"];
-        let member = member.map(str::to_owned).into_iter().filter(|_| shared);
-        ["--store".to_owned(), url.clone()].into_iter().chain(member).collect()
-    })
+    let url = server.database_url()?;
+    let mut store = Postgres::open(&url, PostgresOptions::default())?;
+    let lane = store.take_over(Incarnation(1), UnixMs(1))?.lane;
+    let works = configuration_writes(decl, transport);
+    store.commit(lane, &works).map_err(|error| anyhow!("cannot populate the site's store: {error}"))?;
+    Ok(url)
 }
 
 async fn start_nodes(servers: &Servers, decl: &SiteDecl, dir: &Path) -> Result<Vec<NodeProcess>> {
     let (transport, nodes) = transport(servers, decl).await?;
-    let store = create_store(servers, decl, &transport, dir)?;
-    let admins = nodes.iter().map(|_| Port::reserve()).collect::<Result<Vec<_>, _>>()?;
-    let mut starting = Vec::new();
-    for (n, ((streams, _port), admin)) in nodes.iter().zip(&admins).enumerate() {
-        let mut node = program("muc-node", ["--log-format", "text", "serve", "--admin", &admin.addr().to_string()])?;
-        node.args.extend(store(n).into_iter().map(Into::into).chain(streams.iter().cloned()));
-        starting.push(NodeProcess::start(node, admin.addr()));
+    let mut serve = Serve::new(&create_store(servers, decl, &transport, dir)?).text_log();
+    if servers.postgres.is_some() {
+        serve = serve.flag("ttl", "3s");
     }
+    let starting = nodes.iter().enumerate();
+    let starting = starting.map(|(n, (flags, _port))| serve.clone().member(&format!("node-{n}")).args(flags).start());
     let processes = futures::future::try_join_all(starting).await.with_context(|| format!("site {}", decl.name))?;
     if servers.postgres.is_some() {
         // Each of the two nodes must own roughly half of the 4,096 shards.

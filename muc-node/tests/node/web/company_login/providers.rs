@@ -25,7 +25,7 @@ async fn follow_a_user(profile: Profile) {
     assert!(!status.contains("Login"), "{status}");
 
     mock.state().users.clear();
-    client.expect("not-authorized").await;
+    client.skip_to("not-authorized").await;
     assert!(bea.connect(&site).await.is_none());
 }
 
@@ -72,7 +72,7 @@ async fn allowed_groups_are_checked_at_each_login_and_refresh() {
 
     let mut client = bea.connect(&site).await.unwrap();
     mock.set_user("1", "bea", &["other"]);
-    client.expect("not-authorized").await;
+    client.skip_to("not-authorized").await;
     mock.set_user("1", "bea", &["partners"]);
     bea.await_access(&site).await;
 }
@@ -84,7 +84,7 @@ async fn required_claims_are_checked_at_each_login_and_refresh() {
     let site = mock.start_site(Settings { oidc: "requiredClaims: {hd: example.test}", ..Settings::default() }).await;
     let mut client = mock.member(&site, "1").await.connect(&site).await.unwrap();
     mock.state().users.get_mut("1").unwrap().domain = "other.test";
-    client.expect("not-authorized").await;
+    client.skip_to("not-authorized").await;
     assert_eq!(mock.log_in(&site, "1").await.status, 403);
 }
 
@@ -96,7 +96,7 @@ async fn user_whose_name_is_no_valid_address_can_talk() {
         mock.set_user(name, name, &[]);
         let member = mock.member(&site, name).await;
         assert_eq!(member.jid, format!("{localpart}@example.test"));
-        member.connect(&site).await.unwrap().join(crate::web::site::ROOM, localpart).await;
+        member.connect(&site).await.unwrap().join(crate::web::site::ROOM, localpart).await.unwrap();
     }
 }
 

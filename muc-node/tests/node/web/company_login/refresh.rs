@@ -23,7 +23,7 @@ async fn wave_of_rejections_is_reported_and_app_passwords_work_again_after_it() 
     }
     let mut client = members[0].connect(&site).await.unwrap();
     mock.state().refresh_failure = Some(failure(400, "invalid_grant"));
-    client.expect("not-authorized").await;
+    client.skip_to("not-authorized").await;
     await_problem(&site, "LoginsRefused").await;
 
     mock.state().refresh_failure = None;

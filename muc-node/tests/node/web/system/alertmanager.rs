@@ -85,11 +85,11 @@ async fn alerts_fire_and_resolve_in_the_room() {
     let mut ann = site.occupant().await;
     let alertmanager = Alertmanager::start(&site, "1s").await;
     alertmanager.report([alert("DiskFull", 1, FIRING)]).await;
-    ann.expect("[FIRING:1] DiskFull (instance=db1)\n- Only 2 % are free").await;
+    ann.skip_to("[FIRING:1] DiskFull (instance=db1)\n- Only 2 % are free").await;
     alertmanager.report([alert("DiskFull", 1, RESOLVED)]).await;
-    ann.expect("[RESOLVED] DiskFull").await;
+    ann.skip_to("[RESOLVED] DiskFull").await;
     alertmanager.report([alert("SlowQueries", 1, FIRING)]).await;
-    ann.expect("[FIRING:1] SlowQueries").await;
+    ann.skip_to("[FIRING:1] SlowQueries").await;
     site.node().wait_for_log("use webhook_configs").await;
 }
 
@@ -104,17 +104,17 @@ async fn critical_alert_pages_once_and_its_resolution_names_the_page() {
         "annotations": {"warren_text": "Free some space"},
     });
     alertmanager.report([critical.clone()]).await;
-    let page = ann.expect("- Free some space").await;
+    let page = ann.skip_to("- Free some space").await;
     assert!(page.contains(URGENT), "{page}");
 
     alertmanager.report([critical.clone(), alert("DiskFull", 1, FIRING)]).await;
-    let repeat = ann.expect("[FIRING:2]").await;
+    let repeat = ann.skip_to("[FIRING:2]").await;
     assert!(!repeat.contains(URGENT) && !repeat.contains("<resolved"), "{repeat}");
 
     let mut resolved = critical;
     resolved["endsAt"] = warren_os::clock::wall().to_string().into();
     alertmanager.report([resolved]).await;
-    let resolution = ann.expect("- resolved: Free some space").await;
+    let resolution = ann.skip_to("- resolved: Free some space").await;
     let id = resolution.split_once("<resolved xmlns='urn:warren:alerts:0' id=").unwrap().1.split('/').next().unwrap();
     assert!(page.contains(id) && !resolution.contains(URGENT), "{page} {resolution}");
 }
@@ -126,7 +126,7 @@ async fn group_of_a_thousand_alerts_arrives_through_both_receivers() {
     let alertmanager = Alertmanager::start(&site, "1s").await;
     for (name, omission) in [("DiskFull", "- and 990 more"), ("SlowQueries", "characters omitted")] {
         alertmanager.report((0..1000).map(|instance| alert(name, instance, FIRING))).await;
-        let message = ann.expect(&format!("[FIRING:1000] {name}")).await;
+        let message = ann.skip_to(&format!("[FIRING:1000] {name}")).await;
         assert!(message.contains("Only 2 % are free") && message.contains(omission), "{message}");
     }
 }
@@ -141,7 +141,7 @@ async fn groups_above_the_rate_limit_are_retried() {
     alertmanager.report((0..GROUP_COUNT).map(|group| alert(&format!("Group{group}"), 1, FIRING))).await;
     let mut groups = BTreeSet::new();
     while groups.len() < GROUP_COUNT {
-        let message = ann.expect("[FIRING:1] Group").await;
+        let message = ann.skip_to("[FIRING:1] Group").await;
         groups.insert(message.split("] Group").nth(1).unwrap().split(' ').next().unwrap().to_owned());
     }
 }

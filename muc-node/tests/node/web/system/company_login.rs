@@ -12,9 +12,9 @@ use warren_test_postgres::{Durability, Server};
 use warren_testkit::peers::{Ca, Port};
 
 use super::harness::{Balancer, SCREENSHOTS, Script};
-use crate::common::{NodeProcess, TIMEOUT, run};
-use crate::web::client::{Xmpp, http, submit};
-use crate::web::site::{await_ready, serve_args};
+use crate::common::{NodeProcess, Serve, TIMEOUT, run};
+use crate::web::client::{connect_as, connect_session, http, submit};
+use crate::web::site::await_ready;
 
 const ANN: &str = "ann@hq.test";
 const ROOM: &str = "incidents@rooms.hq.test";
@@ -94,19 +94,17 @@ impl World {
         assert_eq!(provider.read().await.as_deref(), Some("ready"));
         let postgres = postgres.await.unwrap().unwrap();
         let (store, path, mut nodes) = (postgres.database_url().unwrap(), dir.path().display(), Vec::new());
+        let serve = |manifests: &str, store: &str, http: &Port, s2s| {
+            let serve = Serve::new(store).flag("manifests", manifests).flag("c2s", "off").flag("http", http.addr());
+            serve.flag("s2s", format!("127.0.0.1:{s2s}"))
+        };
         for (port, (name, s2s)) in http.into_iter().zip([("first", first_s2s), ("second", second_s2s)]) {
-            let mut args = serve_args(&hq, &store, port.addr());
-            args.extend(
-                ["--mesh=127.0.0.1:0", "--mesh-plaintext", "--name", name, "--token-key", &key].map(str::to_owned),
-            );
-            args.extend([format!("--s2s=127.0.0.1:{s2s}"), format!("--socket={path}/{name}.sock")]);
-            let node = NodeProcess::spawn(&args);
+            let member = serve(&hq, &store, &port, s2s).member(name).flag("token-key", &key);
+            let node = member.flag("socket", format!("{path}/{name}.sock")).spawn();
             await_ready(&node, port.addr()).await;
             nodes.push((node, port));
         }
-        let mut args = serve_args(&ship, &format!("sqlite:{path}/ship.db"), peer_http.addr());
-        args.push(format!("--s2s=127.0.0.1:{peer_s2s}"));
-        let peer = (NodeProcess::spawn(&args), peer_http);
+        let peer = (serve(&ship, &format!("sqlite:{path}/ship.db"), &peer_http, peer_s2s).spawn(), peer_http);
         await_ready(&peer.0, peer.1.addr()).await;
         Self { provider, issuer, nodes, balancer, peer, dir, _ports: ports, _postgres: postgres }
     }
@@ -210,34 +208,34 @@ async fn browser_logs_in_talks_to_another_site_and_survives_its_node() {
                 world.nodes.remove(1).0.kill().await;
                 world.balancer.switch_to(world.node(0));
             }
-            "revoked" => assert!(Xmpp::log_in(world.node(0), ANN, password).await.is_none()),
-            "app-password" => native = Xmpp::log_in(world.node(0), ANN, password).await,
+            "revoked" => assert!(connect_as(world.node(0), ANN, password).await.is_none()),
+            "app-password" => native = connect_as(world.node(0), ANN, password).await,
             "disable" => world.tell_provider(json!({"users": {"ann": {"disabled": true}}})).await,
             other => panic!("unknown step {other}"),
         }
         browser.write("").await;
     }
     assert!(browser.succeeded().await, "{}", world.nodes[0].0.log());
-    native.expect("the app password is accepted").expect("not-authorized").await;
+    native.expect("the app password is accepted").skip_to("not-authorized").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn refresh_follows_new_keys_and_groups_and_outlasts_an_outage() {
     let mut world = World::start("1h").await;
     let cookie = world.log_in().await;
-    let mut ann = Xmpp::with_session(world.node(1), &cookie).await;
-    ann.join(ROOM, "Ann").await;
+    let mut ann = connect_session(world.node(1), &cookie).await;
+    ann.join(ROOM, "Ann").await.unwrap();
 
     world.tell_provider(json!({"outage": true})).await;
     world.await_provider_problem(true).await;
     for node in [0, 1] {
         let request = format!("POST /hooks/incidents/ci/{WEBHOOK_TOKEN}");
         assert_eq!(http(world.node(node), &request, &[], &format!("through node {node}")).await.status, 200);
-        ann.expect(&format!("through node {node}")).await;
+        ann.skip_to(&format!("through node {node}")).await;
     }
 
     world.tell_provider(json!({"outage": false, "rotateKeys": true, "users": {"ann": {"groups": ["sales"]}}})).await;
-    ann.expect("code='321'").await;
+    ann.skip_to("code='321'").await;
     world.await_provider_problem(false).await;
     assert!(http(world.node(0), "GET /account", &[("Cookie", &cookie)], "").await.body.contains("sales"));
 }
@@ -247,13 +245,13 @@ async fn long_outage_suspends_an_app_password_until_the_provider_returns() {
     let mut world = World::start("5s").await;
     let page = submit(world.node(0), "/account", &world.log_in().await, "label=laptop").await.body;
     let password = page.split("app-password\">").nth(1).unwrap().split('<').next().unwrap();
-    let mut ann = Xmpp::log_in(world.node(1), ANN, password).await.unwrap();
+    let mut ann = connect_as(world.node(1), ANN, password).await.unwrap();
 
     world.tell_provider(json!({"outage": true})).await;
-    ann.expect("not-authorized").await;
+    ann.skip_to("not-authorized").await;
     world.tell_provider(json!({"outage": false})).await;
     world.await_provider_problem(false).await;
-    eventually("a login", async || Xmpp::log_in(world.node(1), ANN, password).await.is_some()).await;
+    eventually("a login", async || connect_as(world.node(1), ANN, password).await.is_some()).await;
 
     let forged = http(world.node(0), "GET /oidc/callback?code=x&state=y", &[], "").await;
     assert!(forged.status == 400 && forged.body.contains("another browser"), "{forged:?}");

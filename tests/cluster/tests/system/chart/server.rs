@@ -1,13 +1,13 @@
 //! Runs the installed Prosody with the configuration and modules that the charts render.
 
-use std::{ffi::OsString, fs, path::PathBuf, process::Stdio, time::Duration};
+use std::{fs, path::PathBuf, process::Stdio, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use tempfile::TempDir;
 use tokio::io::AsyncWriteExt;
 use warren_cluster::{eventually, run};
 use warren_testkit::{
-    node,
+    node::{self, NodeProcess, Serve, sqlite},
     peers::{Child, Port, User, child::Program, error_of},
 };
 
@@ -99,7 +99,7 @@ impl Pod {
     }
 
     /// Starts a node with the manifests of the standalone chart.
-    fn start_node(&self) -> Result<Child> {
+    fn start_node(&self) -> Result<NodeProcess> {
         let all = objects(&render(&[STANDALONE, SERVER]));
         let manifests = find(&all, "Secret warren-manifests")["stringData"]["warren.yaml"].as_str();
         let manifests = manifests
@@ -109,15 +109,7 @@ impl Pod {
         let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: server}\nstringData";
         let manifests = format!("{manifests}---\n{secret}: {{component: {COMPONENT_SECRET}}}\n");
         fs::write(self.path("manifests/all.yaml"), manifests)?;
-        let store = format!("--store=sqlite:{}", self.path("rooms.db").display());
-        let args: [OsString; 5] = [
-            "serve".into(),
-            store.into(),
-            "--admin=127.0.0.1:0".into(),
-            "--manifests".into(),
-            self.path("manifests").into(),
-        ];
-        Child::start(node::program("muc-node", args)?)
+        Ok(Serve::new(&sqlite(&self.path("rooms.db"))).path("manifests", self.path("manifests")).spawn())
     }
 }
 
@@ -153,12 +145,9 @@ fn a_join_waits_for_the_node_after_a_restart() {
         pod.deliver_password("alice")?;
         // The node must connect to Prosody only after Alice has sent her join. Start the node now and suspend it,
         // because resuming it is much faster than starting it then.
-        let mut node = pod.start_node()?;
-        while node.line_with("cannot connect to the server").is_none() {
-            ensure!(node.is_alive(), "{}", node.report());
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-        node.signal("STOP")?;
+        let node = pod.start_node()?;
+        node.wait_for_log("cannot connect to the server").await;
+        node.signal("STOP");
         let prosody = pod.start("alice").await?;
         let mut alice = pod.login("alice").await?;
         let occupant = "lobby@rooms.example.org/Alice";
@@ -168,7 +157,7 @@ fn a_join_waits_for_the_node_after_a_restart() {
         alice.send("<iq type='get' id='after' to='example.org'><ping xmlns='urn:xmpp:ping'/></iq>").await?;
         alice.expect("the server's pong", TIMEOUT, |stanza| stanza.attr("id") == Some("after")).await?;
 
-        node.signal("CONT")?;
+        node.signal("CONT");
         let presence = alice.expect("the join's result", TIMEOUT, |stanza| stanza.attr("from") == Some(occupant));
         let presence = presence.await.with_context(|| prosody.report())?;
         ensure!(error_of(&presence).is_none(), "{}", String::from(&presence));

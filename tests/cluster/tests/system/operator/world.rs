@@ -14,8 +14,8 @@ use tokio::{
 use warren_cluster::{Capability, Cluster, Kubectl, Namespace, run_longer, shared};
 use warren_testkit::{
     acceptor::Acceptor,
-    node,
-    peers::{Child, Port},
+    node::{self, Serve, sqlite},
+    peers::{Child, Port, child::Program},
 };
 
 pub const SECRET: &str = "sesame";
@@ -111,7 +111,7 @@ impl World {
             .to_vec();
         args.extend(["--admin".to_owned(), admin.to_string()]);
         args.extend(more.iter().map(|arg| (*arg).to_owned()));
-        Process::start("warren-operator", &args, admin)
+        Process::start("warren-operator", node::program("warren-operator", args)?, admin)
     }
 
     /// Starts a node on SQLite that gets its configuration from the operator. Nodes with the same name use the same
@@ -122,38 +122,15 @@ impl World {
 
     /// Starts such a node with the arguments `more`, which must say how its control listener is secured.
     pub fn node_with(&self, name: &str, control: SocketAddr, more: &[&str]) -> Result<Process> {
-        let store = format!("sqlite:{}", self.dir.path().join(format!("{name}.db")).display());
-        let admin = free_addr()?;
-        let (control, admins) = (control.to_string(), admin.to_string());
-        let args = ["serve", "--store", &store, "--admin", &admins, "--control", &control, "--name", name];
-        let http = more.iter().all(|arg| !arg.starts_with("--http")).then_some("--http=off");
-        let args: Vec<_> =
-            args.iter().chain(&["--c2s=off"]).chain(&http).chain(more).map(|arg| (*arg).to_owned()).collect();
-        Process::start("muc-node", &args, admin)
+        let serve = Serve::new(&sqlite(&self.dir.path().join(format!("{name}.db")))).flag("name", name);
+        Process::node(serve.flag("control", control).flag("c2s", "off").flag("http", "off").args(more))
     }
 
     /// Starts one of several nodes that share a PostgreSQL store. Each needs a unique name.
     pub fn postgres_node(name: &str, control: SocketAddr, store: &str) -> Result<Process> {
-        let admin = free_addr()?;
-        let (control, admins) = (control.to_string(), admin.to_string());
-        let args = [
-            "serve",
-            "--store",
-            store,
-            "--admin",
-            &admins,
-            "--control",
-            &control,
-            "--control-plaintext",
-            "--name",
-            name,
-            "--mesh",
-            "127.0.0.1:0",
-            "--mesh-plaintext",
-            "--reconnect-max",
-            "200ms",
-        ];
-        Process::start("muc-node", &args.map(str::to_owned), admin)
+        Process::node(
+            Serve::new(store).member(name).controlled().flag("control", control).flag("reconnect-max", "200ms"),
+        )
     }
 
     /// Starts a node whose control listener requires mutual TLS, and stores the operator's credentials in the Secret
@@ -280,9 +257,13 @@ pub fn nth_slice(service: &str, n: usize, port: u16) -> Value {
 }
 
 impl Process {
+    fn node(serve: Serve) -> Result<Self> {
+        let admin = free_addr()?;
+        Self::start("muc-node", serve.admin(admin).program()?, admin)
+    }
+
     /// Starts a program of this build, or the one in `WARREN_PROGRAM_DIR`, with which `make bench` selects a release build.
-    fn start(name: &str, args: &[String], admin: SocketAddr) -> Result<Self> {
-        let mut program = node::program(name, args)?;
+    fn start(name: &str, mut program: Program, admin: SocketAddr) -> Result<Self> {
         if let Some(dir) = std::env::var("WARREN_PROGRAM_DIR").ok().filter(|dir| !dir.is_empty()) {
             program.name = format!("{dir}/{name}").leak();
         }

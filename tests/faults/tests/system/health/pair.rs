@@ -1,18 +1,17 @@
 //! Two sites of one node each that share a room. Many pairs can use the same Prosody and ejabberd, because each pair has
 //! its own room domains.
 
-use std::ffi::OsString;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tokio::task::spawn_blocking;
-use tokio::time::{Instant, sleep};
+use tokio::time::Instant;
 use warren_faults::Client;
 use warren_test_postgres::{Durability, Server};
-use warren_testkit::node::{get, program, s2s_args};
-use warren_testkit::peers::{Ca, Child, Port, Site, World, WorldBuilder};
+use warren_testkit::node::{NodeProcess, Serve, s2s_args, sqlite};
+use warren_testkit::peers::{Ca, Port, Site, World, WorldBuilder};
 
 use super::observer::Observer;
 
@@ -38,17 +37,15 @@ pub enum Setup {
 }
 
 /// One site's node.
-struct Process {
+struct Node {
     domain: String,
     dir: PathBuf,
-    args: Vec<OsString>,
-    admin: Port,
-    child: Child,
+    process: NodeProcess,
 }
 
 pub struct Pair {
     clients: Vec<Client>,
-    nodes: Vec<Process>,
+    nodes: Vec<Node>,
     postgres: Option<Arc<Server>>,
     ca: Ca,
     _s2s_ports: [Port; 2],
@@ -119,23 +116,21 @@ impl Pair {
         };
         let mut nodes = Vec::new();
         for side in [UP, DOWN] {
-            let (domain, admin) = (room_domain(name, side), Port::reserve()?);
+            let domain = room_domain(name, side);
             let dir = root.join(&domain);
             std::fs::create_dir_all(&dir)?;
             std::fs::write(dir.join("site.yaml"), manifests(world, name, setup, side, ports[1 - side].number())?)?;
-            let mut args: Vec<OsString> = vec!["serve".into(), "--admin".into(), admin.addr().to_string().into()];
-            args.extend(["--manifests".into(), dir.join("site.yaml").into(), "--socket".into(), dir.join("s").into()]);
-            if let Some(postgres) = postgres.as_ref().filter(|_| side == UP) {
-                args.extend(["--name", "a", "--mesh", "127.0.0.1:0", "--mesh-plaintext"].map(OsString::from));
-                args.extend(["--store".into(), postgres.database_url()?.into()]);
-            } else {
-                args.extend(["--store".into(), format!("sqlite:{}", dir.join("rooms.db").display()).into()]);
-            }
+            let store = match &postgres {
+                Some(postgres) if side == UP => postgres.database_url()?,
+                _ => sqlite(&dir.join("rooms.db")),
+            };
+            let mut serve = Serve::new(&store).member("a").path("manifests", dir.join("site.yaml"));
             if setup == Setup::S2s {
-                args.extend(s2s_args(ports[side].addr(), world.dns(Site::BOTH[side]).addr(), Some(&ca), &domain)?);
+                let dns = world.dns(Site::BOTH[side]).addr();
+                serve = serve.args(s2s_args(ports[side].addr(), dns, Some(&ca), &domain)?);
             }
-            let child = launch(&args, &admin).await?;
-            nodes.push(Process { domain, dir, args, admin, child });
+            let process = serve.path("socket", dir.join("s")).ready_within(TIMEOUT).start().await?;
+            nodes.push(Node { domain, dir, process });
         }
         let mut clients = Vec::new();
         for (site, node) in Site::BOTH.into_iter().zip(&nodes).filter(|_| setup != Setup::S2s) {
@@ -146,7 +141,7 @@ impl Pair {
     }
 
     pub fn observers(&self) -> Vec<Observer> {
-        self.nodes.iter().map(|node| Observer { socket: node.dir.join("s"), admin: node.admin.addr() }).collect()
+        self.nodes.iter().map(|node| Observer { socket: node.dir.join("s"), admin: node.process.admin() }).collect()
     }
 
     pub fn send(&self, side: usize, text: &str) -> Result<()> {
@@ -194,18 +189,16 @@ impl Pair {
         Ok(std::fs::write(file, text.replace(old, new))?)
     }
 
-    pub fn reload(&self, side: usize) -> Result<()> {
-        self.nodes[side].child.signal("HUP")
+    pub fn reload(&self, side: usize) {
+        self.nodes[side].process.signal("HUP");
     }
 
     pub async fn kill(&mut self, side: usize) -> Result<()> {
-        self.nodes[side].child.kill().await
+        self.nodes[side].process.kill9().await
     }
 
     pub async fn restart(&mut self, side: usize) -> Result<()> {
-        let node = &mut self.nodes[side];
-        node.child = launch(&node.args, &node.admin).await?;
-        Ok(())
+        self.nodes[side].process.start_again().await
     }
 
     pub async fn set_database_running(&self, running: bool) -> Result<()> {
@@ -227,18 +220,8 @@ impl Pair {
     pub fn report(&self) -> String {
         self.nodes
             .iter()
-            .map(|node| format!("=== {}\n{}", node.domain, node.child.report()))
+            .map(|node| format!("=== {}\n{}", node.domain, node.process.report()))
             .collect::<Vec<_>>()
             .join("\n")
     }
-}
-
-/// Starts a node and waits until it is ready.
-async fn launch(args: &[OsString], admin: &Port) -> Result<Child> {
-    let (mut child, deadline) = (Child::start(program("muc-node", args)?)?, Instant::now() + TIMEOUT);
-    while !matches!(get(admin.addr(), "/ready").await, Ok((200, _))) {
-        ensure!(child.is_alive() && Instant::now() < deadline, "the node is not ready\n{}", child.report());
-        sleep(Duration::from_millis(100)).await;
-    }
-    Ok(child)
 }

@@ -13,8 +13,8 @@ use warren_model::{Body, ClientsConfig, DeclaredAccount, Transport, UnixMs};
 use warren_store::{Backend, Incarnation, Options, Sqlite, Work};
 use warren_testkit::direct::{Connector, DOMAIN, DirectClient, PASSWORD};
 use warren_testkit::loopback::configuration_writes;
-use warren_testkit::node::program;
-use warren_testkit::peers::{Child, Port, RunDir};
+use warren_testkit::node::{NodeProcess, Serve, sqlite};
+use warren_testkit::peers::{Port, RunDir};
 use warren_testkit::story::{
     Fault, Harness, Level, Observation, ObservationPoint, Scenario, StepKind, Until, load, run_all_concurrently,
 };
@@ -61,7 +61,7 @@ struct DirectHarness {
     users: BTreeMap<String, User>,
     /// Each user's JID in the scenario, and the one that the node has assigned.
     jids: Vec<(String, String)>,
-    _node: Child,
+    _node: NodeProcess,
     runtime: Runtime,
     _resources: (RunDir, Port),
 }
@@ -72,16 +72,10 @@ impl DirectHarness {
         let (dir, port) = (RunDir::new()?, Port::reserve()?);
         let file = dir.path().join("rooms.sqlite");
         populate_store(&file, scenario)?;
-        let (store, addr) = (format!("sqlite:{}", file.display()), port.addr().to_string());
-        let args = ["--log-format", "text", "serve", "--admin", "off", "--store", &store, "--c2s", &addr];
         let (mut users, mut jids) = (BTreeMap::new(), Vec::new());
         let node = runtime.block_on(async {
-            let mut node = Child::start(program("muc-node", args)?)?;
-            let begin = Instant::now();
-            while node.line_with("the client listener is up").is_none() {
-                ensure!(node.is_alive() && begin.elapsed() < TIMEOUT, "muc-node is not ready\n{}", node.report());
-                tokio::time::sleep(POLL_INTERVAL).await;
-            }
+            let node = Serve::new(&sqlite(&file)).text_log().flag("c2s", port.addr()).spawn();
+            node.wait_for_log("the client listener is up").await;
             for user in &scenario.topology.users {
                 let name = user.jid.node().context("a user needs a localpart")?.as_str();
                 let mut client = Connector::plain(port.addr(), DOMAIN).login(name, PASSWORD).await?;

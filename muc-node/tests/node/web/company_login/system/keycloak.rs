@@ -210,7 +210,7 @@ async fn outage_ends_no_login(keycloak: &Keycloak, site: &WebSite, bea: &Member)
 async fn disabled_user_is_suspended_until_enabled(keycloak: &Keycloak, site: &WebSite, bea: &Member) {
     let mut client = bea.connect(site).await.unwrap();
     keycloak.admin("PUT", "/staff/users/bea", Some(json!({"enabled": false}))).await;
-    client.expect("not-authorized").await;
+    client.skip_to("not-authorized").await;
     keycloak.admin("PUT", "/staff/users/bea", Some(json!({"enabled": true}))).await;
     bea.await_access(site).await;
 }
@@ -218,7 +218,7 @@ async fn disabled_user_is_suspended_until_enabled(keycloak: &Keycloak, site: &We
 async fn revoked_token_ends_the_login(keycloak: &Keycloak, site: &WebSite, bea: &Member) {
     let mut client = bea.connect(site).await.unwrap();
     keycloak.admin("DELETE", "/staff/users/bea/consents/chat", None).await;
-    client.expect("not-authorized").await;
+    client.skip_to("not-authorized").await;
     assert!(bea.connect(site).await.is_none());
     keycloak.member(site, "bea-laptop", "bea").await;
     assert!(bea.connect(site).await.is_some());

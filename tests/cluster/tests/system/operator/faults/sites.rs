@@ -19,8 +19,8 @@ use warren_cluster::{Cluster, Namespace};
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::{
     acceptor::{Acceptor, Link},
-    node,
-    peers::{Ca, Child, Dns, Port},
+    node::{NodeProcess, Serve, s2s_args},
+    peers::{Ca, Dns, Port},
 };
 
 use super::{PEER, RECOVERY_TIMEOUT, ROOM, SERVICE, Side, wait_for};
@@ -49,7 +49,7 @@ pub struct Site {
 }
 
 struct Node {
-    process: Child,
+    process: NodeProcess,
     s2s: Port,
     _control: Port,
 }
@@ -107,16 +107,11 @@ impl Site {
         Ok(())
     }
 
-    async fn start_node(&mut self, store: &str, transport: impl FnOnce(&Port) -> Vec<OsString>) -> Result<()> {
+    async fn start_node(&mut self, store: &str, transport: impl FnOnce(&Port) -> Result<Vec<OsString>>) -> Result<()> {
         let (control, s2s, index) = (Port::reserve()?, Port::reserve()?, self.nodes.len());
-        let mut args = format!("serve --admin 127.0.0.1:0 --control {} --control-plaintext", control.addr());
-        args += " --socket off --reconnect-max 1s";
-        if !store.starts_with("sqlite:") {
-            args += " --mesh 127.0.0.1:0 --mesh-plaintext";
-        }
         let name = format!("{}-{index}", self.name);
-        let args = args.split(' ').chain(["--store", store, "--name", &name]).map(OsString::from);
-        let process = Child::start(node::program("muc-node", args.chain(transport(&s2s)))?)?;
+        let serve = Serve::new(store).member(&name).flag("name", name).controlled().flag("control", control.addr());
+        let process = serve.flag("socket", "off").flag("reconnect-max", "1s").args(transport(&s2s)?).spawn();
         self.create(nth_slice("chat", index, control.number())).await?;
         self.nodes.push(Node { process, s2s, _control: control });
         Ok(())
@@ -197,13 +192,10 @@ impl Pair {
         let hq_nodes = if topology == Topology::S2sOnTwoNodes { 2 } else { 1 };
         for (site, store, count) in [(&mut self.hq, hq_store, hq_nodes), (&mut self.ship, ship_store, 1)] {
             let is_s2s = matches!(topology, Topology::S2s | Topology::S2sOnTwoNodes);
-            let mut flags = node::s2s_args(self.dns.addr(), self.dns.addr(), Some(&self.ca), &site.domain)?;
+            let domain = site.domain.clone();
+            let s2s_flags = |port: &Port| s2s_args(port.addr(), self.dns.addr(), Some(&self.ca), &domain);
             for _ in 0..count {
-                site.start_node(&store, |port| {
-                    flags[1] = port.addr().to_string().into();
-                    if is_s2s { flags.clone() } else { Vec::new() }
-                })
-                .await?;
+                site.start_node(&store, |port| if is_s2s { s2s_flags(port) } else { Ok(Vec::new()) }).await?;
             }
             self.dns.srv("xmpp-server", &site.domain, site.nodes[0].s2s.number()).await?;
         }
@@ -238,7 +230,7 @@ impl Pair {
 
     /// Suspends the node. As after the loss of its machine, its connections stay open and nothing responds.
     pub async fn freeze_first_node(&self) -> Result<()> {
-        self.hq.nodes[0].process.signal("STOP")?;
+        self.hq.nodes[0].process.signal("STOP");
         // A dead stream shows only when it is used, and these sites have no users. A new room makes `hq` send a join.
         let upstream = json!({"jidExposure": "Real", "downlinks": [{"peer": "other"}]});
         let uplink = json!({"join": "Always", "candidates": [{"peer": "other"}]});
@@ -250,7 +242,7 @@ impl Pair {
     /// connections.
     pub async fn replace_first_node(&mut self) -> Result<()> {
         self.dns.srv("xmpp-server", &self.hq.domain, self.hq.nodes[1].s2s.number()).await?;
-        self.hq.nodes[0].process.kill().await
+        self.hq.nodes[0].process.kill9().await
     }
 
     /// The recent output of all nodes.
