@@ -16,6 +16,7 @@ const SUBJECT: &str = "recovery";
 const NEEDED_REMEDY: &str = "Run `recover`, or give spec.recovery a new id. See docs/site-loss.md.";
 const REFUSED_REMEDY: &str = "This site has lost data, so run `recover` first. See docs/site-loss.md.";
 const RUNNING_REMEDY: &str = "Wait. If a site stays away, run `recover --end`, and `recover` when it is back.";
+const NO_PEER_REMEDY: &str = "Apply this site's FederationPeers, or run `recover --end`.";
 const AWAY_REMEDY: &str = "Run `recover` when the site is back, or accept the loss with `recover --end`.";
 const UNABLE_REMEDY: &str = "Upgrade that site and run `recover`, or accept the loss with `recover --end`.";
 const TRUST_REMEDY: &str = "If that site would not forge messages, run `recover --trust SITE`. Otherwise accept the \
@@ -82,6 +83,11 @@ pub(super) fn diagnose(node: &Node, link: Option<&Link>) -> Vec<Finding> {
         && let Some(record) = node.recovery()
         && !record.is_accepted
     {
+        // A new site may declare a recovery in advance, so only a rebuilt one needs a peer.
+        if is_rebuilt && record.ended.is_none() && node.site().peers.is_empty() {
+            let message = "this site was rebuilt, but has no peer to recover from";
+            findings.push(Finding::warning(Reason::RecoveryRunning, SUBJECT, message, NO_PEER_REMEDY));
+        }
         findings.extend(diagnose_record(record));
     }
     findings

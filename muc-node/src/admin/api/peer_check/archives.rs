@@ -32,11 +32,21 @@ pub(super) async fn check(
             return Ok(((Untested, message.to_owned()), None));
         }
         if after.running == 0 || start.elapsed() >= response_timeout(peer) {
-            let verdict = verdict(peer, after, after.repaired.saturating_sub(total(peerings).repaired));
+            let mut verdict = verdict(peer, after, after.repaired.saturating_sub(total(peerings).repaired));
+            if verdict.0 == Passed {
+                verdict = incomplete_recovery(context, peer).await.unwrap_or(verdict);
+            }
             return Ok((verdict, (after.audited > 0).then(|| scope(after, current.len()))));
         }
         sleep(POLL_INTERVAL * 3).await;
     }
+}
+
+/// The audit does not compare what this site may not take from the peer, such as its own users' messages.
+async fn incomplete_recovery(context: &Arc<Context>, peer: &PeerConfig) -> Option<Verdict> {
+    let mut problems = context.site_status().await.problems.into_iter();
+    let problem = problems.find(|it| it.reason == "RecoveryIncomplete" && it.subject == *peer.domain)?;
+    Some((Failed, format!("the recovery is incomplete: {}. {}", problem.message, problem.remedy.trim_end_matches('.'))))
 }
 
 fn total(peerings: &[Peering]) -> Archives {

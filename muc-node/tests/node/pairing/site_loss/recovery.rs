@@ -65,6 +65,7 @@ async fn rebuilt_hub_gets_its_own_users_messages_only_from_a_trusted_ship() -> R
     follow(hub, RECOVER).await;
     hub.wait_for_finding("status", "recover --trust SITE").await;
     assert_eq!(archive(hub, "ops").await?, before[1..]);
+    hub.wait_for_finding("peer check ship.example", "archives: the recovery is incomplete").await;
 
     hub.ok(&commands("recover --trust")[0]).await;
     let status = hub.wait_for_finding("status", "completed").await;
@@ -78,6 +79,29 @@ async fn rebuilt_hub_gets_its_own_users_messages_only_from_a_trusted_ship() -> R
     ship.wait_until("status", |status| !status.contains("MessagesMissing")).await;
     assert!(!status.contains("! Recovery"), "{status}");
     talk(&fleet.sites, "after").await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn rebuilt_hub_without_its_peers_says_so_and_recovers_once_they_are_applied() -> Result<()> {
+    let mut fleet = Fleet::paired(DOMAINS).await;
+    talk(&fleet.sites, "before").await;
+    let hub = &mut fleet.sites[HUB];
+    follow(hub, SAVE).await;
+    hub.destroy().await;
+    let file = format!("peer-{}.yaml", DOMAINS[SHIP]);
+    let peer = hub.read(&file);
+    std::fs::remove_file(hub.path("manifests").join(&file))?;
+    hub.start().await;
+    follow(hub, RESTORE).await;
+    declare_recovery(hub);
+    hub.ok("reload").await;
+    hub.wait_for_finding("status", "has no peer to recover from").await;
+
+    hub.write(&file, &peer);
+    hub.ok("reload").await;
+    result(hub, "Complete").await?;
+    assert_eq!(archive(hub, "ops").await?.len(), 2);
     Ok(())
 }
 
