@@ -158,6 +158,7 @@ fn take_effect(node: &mut Node, object: &Object, now: Now) {
 fn undo_effect(node: &mut Node, gone: &ObjectSummary, now: Now) {
     match (&gone.address, &gone.body) {
         (Address::Room(jid), BodySummary::Room { destroy_on_delete, .. }) => {
+            node.recovery.note_undeclared(jid, now);
             if node.host.owns(Shard::of(jid)) {
                 node.host.withdraw(jid.clone(), *destroy_on_delete, now);
             }

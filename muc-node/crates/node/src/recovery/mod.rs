@@ -14,13 +14,13 @@ mod tests;
 mod wire;
 pub(crate) mod writes;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
 use warren_control::Registry;
 use warren_model::recovery::{RecoveryRecord, RoomProgress};
-use warren_model::{Now, Query, QueryResult, Recovery, RecoveryRequest};
+use warren_model::{BodySummary, Now, Query, QueryResult, Recovery, RecoveryRequest};
 use warren_room::Site;
 use warren_xmpp::broadcast::PathState;
 use warren_xmpp::{IqType, Stanza, ns};
@@ -37,6 +37,9 @@ use crate::{Frame, Node, Request, config, fleet, inbound};
 
 /// The shortest interval between two writes of the progress.
 const PROGRESS_WRITE_INTERVAL: Duration = Duration::from_secs(5);
+/// How long a recovery waits for a room's removed declaration to return. The operator replaces each object of a restored
+/// store, and the peers do not list the room in between.
+const REDECLARATION_WAIT: Duration = Duration::from_mins(1);
 
 #[derive(Debug, Default)]
 pub(crate) struct RecoveryState {
@@ -52,6 +55,8 @@ pub(crate) struct RecoveryState {
     bans: RecoveredBans,
     /// Whether a peer has shown a loss that is not stored yet.
     has_detected_loss: bool,
+    /// The rooms that have lost their declaration during the open recovery, and when.
+    undeclared: BTreeMap<BareJid, Duration>,
 }
 
 impl RecoveryState {
@@ -96,6 +101,12 @@ impl RecoveryState {
         if !self.is_reading {
             self.is_reading = true;
             requests.push(Request::Read(READ_RECOVERIES, Query::Recoveries));
+        }
+    }
+
+    pub(crate) fn note_undeclared(&mut self, room: &BareJid, now: Now) {
+        if self.records.open().is_some() {
+            self.undeclared.insert(room.clone(), now.mono);
         }
     }
 
@@ -157,6 +168,9 @@ pub(crate) fn poll(node: &mut Node, now: Now) {
     if node.recovery.is_outdated {
         node.recovery.reread(&mut node.requests);
     }
+    if node.recovery.records.open().is_none() {
+        node.recovery.undeclared.clear();
+    }
     if !is_in_charge(node) {
         node.recovery.run = None;
         return;
@@ -170,8 +184,17 @@ pub(crate) fn poll(node: &mut Node, now: Now) {
     }
     let (Some(recovery), Some(open)) = (&site.recovery, state.records.open()) else { return };
     let run = state.run.get_or_insert_with(|| Run::new(open.clone()));
+    let is_declared = |room: &BareJid| {
+        let body = node.config.registry().room(room).map(|object| &object.body);
+        matches!(body, Some(BodySummary::Room { is_reservation: false, .. }))
+    };
+    if state.undeclared.extract_if(.., |room, _| is_declared(room)).count() > 0 {
+        run.schedule_relisting(now.mono);
+    }
     let due = run.poll(recovery, &site, now.mono);
-    let has_ended = run.is_finished(now.mono) || run.record.deadline() <= site.expiry_time(now.wall);
+    let awaits_declaration = state.undeclared.values().any(|since| now.mono < *since + REDECLARATION_WAIT);
+    let has_ended =
+        run.is_finished(now.mono) && !awaits_declaration || run.record.deadline() <= site.expiry_time(now.wall);
     let has_progressed = state.write_at <= now.mono && state.records.stored(&recovery.id) != Some(&run.record);
     if (has_ended || has_progressed) && state.writes.is_idle() {
         state.write_at = now.mono + PROGRESS_WRITE_INTERVAL;

@@ -29,6 +29,8 @@ pub(super) struct Run {
     settled_at: Duration,
     /// When a peer was last seen unfinished.
     active_at: Duration,
+    /// When to ask all peers for their rooms again.
+    relist_at: Option<Duration>,
 }
 
 #[derive(Debug, Default)]
@@ -46,7 +48,13 @@ impl Run {
             unpaired: BTreeSet::new(),
             settled_at: Duration::ZERO,
             active_at: Duration::ZERO,
+            relist_at: None,
         }
+    }
+
+    /// Repeats the listing once the peers have had time to accept a room that is shared again.
+    pub(super) fn schedule_relisting(&mut self, now: Duration) {
+        self.relist_at = Some(now + SETTLE_TIME);
     }
 
     pub(super) fn is_finished(&self, now: Duration) -> bool {
@@ -56,6 +64,7 @@ impl Run {
             return false;
         }
         self.settled_at <= now
+            && self.relist_at.is_none()
             && !sources.is_empty()
             && sources.values().all(|source| source.progress().state.is_final())
     }
@@ -70,6 +79,9 @@ impl Run {
         let is_asked = |domain: &str| peers.iter().any(|peer| *peer.domain == *domain);
         if self.sources.extract_if(.., |domain, _| !is_asked(domain)).count() > 0 {
             self.settled_at = now + SETTLE_TIME;
+        }
+        if self.relist_at.take_if(|at| *at <= now).is_some() {
+            self.sources.values_mut().for_each(|source| *source = Source::new(None, now));
         }
         // The audit must still name a removed peer that may have supplied something.
         self.record.sources.retain(|domain, source| is_asked(domain) || source.rooms > 0);

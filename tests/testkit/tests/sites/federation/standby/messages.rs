@@ -88,6 +88,25 @@ fn ships_return_to_a_rebuilt_or_restored_hub_without_a_message_on_their_links() 
     }
 }
 
+/// The operator replaces each object of a restored store, because its resource has a new uid.
+#[test]
+fn recovery_includes_a_room_whose_declaration_is_replaced_meanwhile() {
+    let mut fleet = Fleet::new();
+    fleet.say(HUB);
+    fleet.wait(5);
+    let backup = fleet.back_up(HUB);
+    let lost = fleet.say(HUB);
+    fleet.wait(5);
+    fleet.replace_store(HUB, backup);
+    fleet.on(HUB, |site, now| site.retain(&ops(HUB), now));
+    fleet.wait(30);
+    fleet.declare(RoomConfig::default());
+    fleet.wait(60);
+    assert_has(&fleet.log(HUB), &lost);
+    let recovery = fleet.sites[HUB].nodes().next().unwrap().recovery().unwrap();
+    assert!(recovery.ended.is_some() && recovery.is_complete(), "{recovery:?}");
+}
+
 #[test]
 fn slow_ship_returns_within_seconds_of_the_hubs_recovery() {
     let mut fleet = Fleet::with(SLOW, 2, RoomConfig::default());
