@@ -17,6 +17,8 @@ use crate::{certificates, removal};
 
 /// The delay before an object that the pods already have is sent again after a failed call.
 const RESEND_RETRY_DELAY: Duration = Duration::from_secs(10);
+/// One object can hold a successor's name, and another its address.
+const MAX_HOLDERS: usize = 2;
 
 /// The result of applying an object, which determines its `Programmed` condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -171,23 +173,28 @@ fn unsupported_field(object: &Object, service: &ServiceKey, oldest: Option<Relea
 }
 
 async fn send(ctx: &Context, service: &ServiceKey, object: &Object) -> Programmed {
-    let Some(answer) = ctx.pods.apply(service, object).await else { return Programmed::NoNodes };
-    ctx.metrics.record_call("apply");
-    match answer {
-        Ok(ApplyOutcome::Done(_)) => Programmed::Yes,
-        Ok(ApplyOutcome::Refused(refusal)) => match &refusal.holder {
-            // The pods refused because they have another object with the same name or address. That other object has
-            // been deleted from Kubernetes, so remove it from the pods too.
-            Some((name, uid)) if removal::is_deleted(ctx, name, uid).await.unwrap_or_default() => {
-                removal::remove_deleted(ctx, service, name, uid).await;
-                Programmed::Pending(Wait::Removal)
+    for _ in 0..=MAX_HOLDERS {
+        let Some(answer) = ctx.pods.apply(service, object).await else { return Programmed::NoNodes };
+        ctx.metrics.record_call("apply");
+        let refusal = match answer {
+            Ok(ApplyOutcome::Done(_)) => return Programmed::Yes,
+            Ok(ApplyOutcome::Refused(refusal)) => refusal,
+            Err(failed) => {
+                ctx.metrics.record_failure("apply");
+                tracing::info!(object = %object.name, %failed, "cannot apply an object to the pods");
+                return Programmed::Pending(Wait::Acknowledgement);
             }
-            _ => Programmed::Rejected(refusal),
-        },
-        Err(failed) => {
-            ctx.metrics.record_failure("apply");
-            tracing::info!(object = %object.name, %failed, "cannot apply an object to the pods");
-            Programmed::Pending(Wait::Acknowledgement)
+        };
+        match &refusal.holder {
+            // The pods have a deleted object with the same name or address. Its successor follows the removal at once,
+            // because other sites lose the room or the link in between.
+            Some((name, uid)) if removal::is_deleted(ctx, name, uid).await.unwrap_or_default() => {
+                if !removal::remove_deleted(ctx, service, name, uid).await {
+                    break;
+                }
+            }
+            _ => return Programmed::Rejected(refusal),
         }
     }
+    Programmed::Pending(Wait::Removal)
 }

@@ -10,7 +10,7 @@ use warren_model::{Generation, ObjectKind, ObjectName};
 
 use crate::api::WriteError;
 use crate::apply::service_name;
-use crate::build::ServiceKey;
+use crate::build::{Item, ServiceKey};
 use crate::engine::Context;
 
 /// Removes a deleted object from all pods that have it. Returns `false` if the removal must be retried.
@@ -60,6 +60,12 @@ pub async fn send(ctx: &Context, service: &ServiceKey, name: &ObjectName, uid: &
         return false;
     }
     true
+}
+
+/// Whether the pods have an earlier object of this name that may come from a restored database.
+pub fn has_leftover(ctx: &Context, item: &Item) -> bool {
+    let holders = ctx.pods.holders(&item.name);
+    holders.iter().any(|(service, uid)| *uid != item.uid && !ctx.pods.has_witnessed(service, &item.name, uid))
 }
 
 /// Whether the MucService exists, but its pods have stored no version of it.

@@ -33,6 +33,8 @@ use crate::{unapplied, webhooks};
 const DEPENDENCY_POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// How long an object may wait for a dependency before its status reports the wait.
 const DEPENDENCY_GRACE_PERIOD: Duration = Duration::from_secs(5);
+/// The same for the successor of a restored room, which stays shared meanwhile.
+const RESTORE_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// How often a service checks why one of its running pods is not ready.
 const READINESS_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -95,7 +97,8 @@ async fn apply_object(ctx: &Context, name: &ObjectName, item: Option<Arc<Item>>)
     if let Some(item) = item {
         let applied = apply_item(ctx, item).await;
         // The resource may have replaced a deleted one, whose grants must end even if this one is refused.
-        if name.kind == ObjectKind::FederatedRoom && !removal::remove(ctx, name).await {
+        let keeps_predecessor = matches!(applied, Ok(Progress::AwaitsRestore));
+        if name.kind == ObjectKind::FederatedRoom && !keeps_predecessor && !removal::remove(ctx, name).await {
             return Err(ReconcileError::Removal);
         }
         applied?;
@@ -112,15 +115,27 @@ async fn apply_object(ctx: &Context, name: &ObjectName, item: Option<Arc<Item>>)
     released.map_err(ReconcileError::Api)
 }
 
+enum Progress {
+    Done,
+    /// A restored room's successor waits until its service and its peers have been replaced.
+    AwaitsRestore,
+}
+
 /// Applies an object that is in the plan, and queues an update of its status.
-async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<(), ReconcileError> {
+async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<Progress, ReconcileError> {
     let secrets = webhooks::ensure(ctx, &item).await;
     let item = refused_for(item, secrets.clone().err());
     let programmed = apply::apply(ctx, &item).await?;
     let is_waiting = matches!(programmed, Programmed::Pending(_)) || item.verdict == Verdict::Waiting;
-    if is_waiting && ctx.objects.time_waiting(&item) < DEPENDENCY_GRACE_PERIOD {
+    let (grace, progress) =
+        if is_waiting && item.name.kind == ObjectKind::FederatedRoom && removal::has_leftover(ctx, &item) {
+            (RESTORE_GRACE_PERIOD, Progress::AwaitsRestore)
+        } else {
+            (DEPENDENCY_GRACE_PERIOD, Progress::Done)
+        };
+    if is_waiting && ctx.objects.time_waiting(&item) < grace {
         ctx.requeue(&item, DEPENDENCY_POLL_INTERVAL);
-        return Ok(());
+        return Ok(progress);
     }
     let maintained = if programmed == Programmed::Yes { Ok(()) } else { unapplied::maintain(ctx, &item).await };
     let conflict = unapplied::address_conflict(&item, &programmed);
@@ -140,9 +155,9 @@ async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<(), ReconcileError
         _ if item.verdict == Verdict::Waiting => Err(ReconcileError::SecretUnread),
         Programmed::Yes if item.name.kind == ObjectKind::FederatedRoom => {
             item.services.iter().for_each(|service| ctx.recount_rooms(service));
-            Ok(())
+            Ok(Progress::Done)
         }
-        _ => Ok(()),
+        _ => Ok(Progress::Done),
     }
 }
 

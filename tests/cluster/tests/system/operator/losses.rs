@@ -71,6 +71,47 @@ fn empty_store_degrades_the_service_until_it_is_accepted() {
     });
 }
 
+/// Other sites lose a room while it is undeclared.
+#[test]
+fn restored_room_stays_declared_while_its_successor_waits_for_the_service() {
+    const REMOVAL: &str = "no longer declared";
+    scenario(async |cluster| {
+        cluster.require(REQUIRED_CAPABILITIES)?;
+        let world = World::new(cluster, "successor").await?;
+        let kubectl = async |args: &[&str]| world.kubectl.run(&[args, &["-n", world.name()]].concat()).await;
+        let (acceptor, control) = (Acceptor::bind(SECRET).await?, free_addr()?);
+        let mut node = world.node("node", control)?;
+        let operator = world.operator("operator", false)?;
+        let declare = async || {
+            world.service(&acceptor, control).await?;
+            world.apply(&room("tea", &json!({}))).await
+        };
+        declare().await?;
+        let link = acceptor.accept(WAIT_TIMEOUT).await?;
+        world.wait_for_condition("froom", "tea", "Ready", "True").await?;
+
+        node.signal("KILL")?;
+        node.wait_for_exit().await?;
+        drop(link);
+        kubectl(&["delete", "froom,mucservice,service", "--all"]).await?;
+        declare().await?;
+        kubectl(&["annotate", "mucs/chat", "warren.chat/paused=true"]).await?;
+        world.wait_for_condition("froom", "tea", "Accepted", "True").await?;
+        let removals = || operator.log().matches(REMOVAL).count();
+        let before = removals();
+        let _node = world.node("node", control)?;
+        let _link = acceptor.accept(WAIT_TIMEOUT).await?;
+        // This outlasts the operator's reconnection and its ordinary wait for a dependency.
+        tokio::time::sleep(Duration::from_secs(10)).await;
+        ensure!(removals() == before, "{}", operator.log());
+
+        kubectl(&["annotate", "mucs/chat", "warren.chat/paused-"]).await?;
+        world.wait_for_condition("froom", "tea", "Ready", "True").await?;
+        ensure!(removals() == before + 2, "{}", operator.log());
+        Ok(())
+    });
+}
+
 #[test]
 fn recreated_resource_keeps_a_restored_room_but_not_a_running_one() {
     scenario(async |cluster| {
