@@ -104,7 +104,10 @@ fn patch_upgrades_a_configured_site_without_a_question() {
     ship.run("mkdir ../sent; cp muc-node.deb.patch SHA256SUMS* ../sent; cd ../sent");
     follow(&mut ship, "# At the site");
     let verdict = ship.run(&step(VERIFY).0);
-    assert!(verdict.contains("Missing: images/muc-node.tar") && verdict.ends_with("are intact."), "{verdict}");
+    assert!(
+        verdict.contains("Missing: images/muc-node.tar") && verdict.trim_end().ends_with("are intact."),
+        "{verdict}"
+    );
     ship.run(&step(INSTALL).0);
     assert!(ship.run("muc-node --version").contains(VERSION));
     ship.run(serve);

@@ -37,6 +37,7 @@ pub struct World {
 pub type CpuGuard = MutexGuard<'static, ()>;
 
 pub static CPU_LOCK: Mutex<()> = Mutex::const_new(());
+static RBAC_LOCK: Mutex<()> = Mutex::const_new(());
 
 /// Runs a scenario on the shared cluster. Waiting for the CPU lock does not count towards its timeout.
 pub fn scenario(test: impl AsyncFnOnce(&'static Cluster) -> Result<()>) {
@@ -78,6 +79,8 @@ impl World {
         ensure!(rbac.contains(binding), "rbac.yaml does not contain the expected ClusterRoleBinding");
         let rbac = rbac.replace(binding, &format!("{binding}-{name}")).replace("warren-system", &name);
         let kubectl = cluster.kubectl();
+        // Of two simultaneous applies, one would fail to create the ClusterRole.
+        let _guard = RBAC_LOCK.lock().await;
         kubectl.run_with(&["apply", "-f", "-"], &rbac).await?;
         Ok(Self { kubectl, namespace, operator, dir: tempfile::tempdir()? })
     }
