@@ -10,7 +10,7 @@ use warren_testkit::peers::xml::{body_of, notice_type};
 use super::clients::Clients;
 use super::fixture::{Fixture, Restored};
 use super::network::{Network, body, descendant, owner_of, site_of};
-use crate::common::NodeProcess;
+use crate::common::{NodeProcess, retry};
 
 pub const TEA: &str = "tea@rooms.wonderland.lit";
 pub const ELSINORE: &str = "elsinore@talk.denmark.lit";
@@ -298,8 +298,14 @@ impl Upgraded {
         // release's default for `remoteModeration`, which is to ignore moderations from other sites.
         self.network.post(TEA, "after the moderation").await;
         self.network.expect_body(owner_of(ELSINORE), "after the moderation").await;
-        let log = self.sites[1].log(ELSINORE).await;
-        let retracted = log.iter().filter(|entry| entry.get("retracted").is_some()).count();
-        assert_eq!(retracted, if self.fixture.has_legacy_defaults() { 0 } else { 2 }, "{}", self.fixture.name);
+        let expected = if self.fixture.has_legacy_defaults() { 0 } else { 2 };
+        // A room reads the target of a moderation from the store, and later messages do not wait for that.
+        retry(async || {
+            let log = self.sites[1].log(ELSINORE).await;
+            let retracted = log.iter().filter(|entry| entry.get("retracted").is_some()).count();
+            anyhow::ensure!(retracted == expected, "{}: {retracted} messages are retracted", self.fixture.name);
+            Ok(())
+        })
+        .await;
     }
 }
