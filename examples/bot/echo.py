@@ -7,7 +7,10 @@ import os
 import sys
 from typing import Any
 
-from slixmpp import JID, ClientXMPP  # type: ignore[import-not-found, import-untyped, unused-ignore]
+from slixmpp import (  # type: ignore[import-not-found, import-untyped, unused-ignore]
+    JID,
+    ClientXMPP,
+)
 
 CONVERSATION_PREFIX = "dm~"
 BOOKMARKS = "urn:xmpp:bookmarks:1"
