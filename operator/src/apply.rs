@@ -17,7 +17,7 @@ use crate::{certificates, removal};
 
 /// The delay before an object that the pods already have is sent again after a failed call.
 const RESEND_RETRY_DELAY: Duration = Duration::from_secs(10);
-/// One object can hold a successor's name, and another its address.
+/// How many deleted objects can conflict with a new one: one with its name, and another with its address.
 const MAX_HOLDERS: usize = 2;
 
 /// The result of applying an object, which determines its `Programmed` condition.

@@ -33,7 +33,7 @@ use crate::{unapplied, webhooks};
 const DEPENDENCY_POLL_INTERVAL: Duration = Duration::from_millis(300);
 /// How long an object may wait for a dependency before its status reports the wait.
 const DEPENDENCY_GRACE_PERIOD: Duration = Duration::from_secs(5);
-/// The same for the successor of a restored room, which stays shared meanwhile.
+/// How long a re-created FederatedRoom may wait for a dependency while the pods keep its restored predecessor.
 const RESTORE_GRACE_PERIOD: Duration = Duration::from_secs(30);
 /// How often a service checks why one of its running pods is not ready.
 const READINESS_POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -97,7 +97,7 @@ async fn apply_object(ctx: &Context, name: &ObjectName, item: Option<Arc<Item>>)
     if let Some(item) = item {
         let applied = apply_item(ctx, item).await;
         // The resource may have replaced a deleted one, whose grants must end even if this one is refused.
-        let keeps_predecessor = matches!(applied, Ok(Progress::AwaitsRestore));
+        let keeps_predecessor = matches!(applied, Ok(Predecessor::Keep));
         if name.kind == ObjectKind::FederatedRoom && !keeps_predecessor && !removal::remove(ctx, name).await {
             return Err(ReconcileError::Removal);
         }
@@ -115,27 +115,28 @@ async fn apply_object(ctx: &Context, name: &ObjectName, item: Option<Arc<Item>>)
     released.map_err(ReconcileError::Api)
 }
 
-enum Progress {
-    Done,
-    /// A restored room's successor waits until its service and its peers have been replaced.
-    AwaitsRestore,
+/// What to do with a deleted FederatedRoom of the same name that the pods still have.
+enum Predecessor {
+    Remove,
+    /// It may come from a restored database. Other sites would lose the room until its successor can be applied.
+    Keep,
 }
 
 /// Applies an object that is in the plan, and queues an update of its status.
-async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<Progress, ReconcileError> {
+async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<Predecessor, ReconcileError> {
     let secrets = webhooks::ensure(ctx, &item).await;
     let item = refused_for(item, secrets.clone().err());
     let programmed = apply::apply(ctx, &item).await?;
     let is_waiting = matches!(programmed, Programmed::Pending(_)) || item.verdict == Verdict::Waiting;
-    let (grace, progress) =
+    let (grace, predecessor) =
         if is_waiting && item.name.kind == ObjectKind::FederatedRoom && removal::has_leftover(ctx, &item) {
-            (RESTORE_GRACE_PERIOD, Progress::AwaitsRestore)
+            (RESTORE_GRACE_PERIOD, Predecessor::Keep)
         } else {
-            (DEPENDENCY_GRACE_PERIOD, Progress::Done)
+            (DEPENDENCY_GRACE_PERIOD, Predecessor::Remove)
         };
     if is_waiting && ctx.objects.time_waiting(&item) < grace {
         ctx.requeue(&item, DEPENDENCY_POLL_INTERVAL);
-        return Ok(progress);
+        return Ok(predecessor);
     }
     let maintained = if programmed == Programmed::Yes { Ok(()) } else { unapplied::maintain(ctx, &item).await };
     let conflict = unapplied::address_conflict(&item, &programmed);
@@ -155,9 +156,9 @@ async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<Progress, Reconcil
         _ if item.verdict == Verdict::Waiting => Err(ReconcileError::SecretUnread),
         Programmed::Yes if item.name.kind == ObjectKind::FederatedRoom => {
             item.services.iter().for_each(|service| ctx.recount_rooms(service));
-            Ok(Progress::Done)
+            Ok(Predecessor::Remove)
         }
-        _ => Ok(Progress::Done),
+        _ => Ok(Predecessor::Remove),
     }
 }
 

@@ -1,4 +1,4 @@
-//! The command line of `muc-node serve`. Every test and benchmark starts its nodes through it.
+//! The command line of `muc-node serve`. The fixtures of the tests and benchmarks start their nodes through it.
 
 use std::ffi::OsString;
 use std::fmt::Display;
