@@ -373,7 +373,7 @@ impl Room {
 
     /// The rooms of equal sites that take part through another one, each with the direction of that peering.
     pub fn relayed_rooms(&self) -> impl Iterator<Item = (&BareJid, Direction)> {
-        self.federation.relayed_rooms()
+        self.federation.relayed_rooms(self.info.policy())
     }
 
     /// The number of occupants who joined on this site, and the number who joined on other sites.

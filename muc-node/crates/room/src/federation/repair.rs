@@ -8,7 +8,7 @@
 //! [`warren_federation::archive`], and fetches what differs. An interrupted pull starts again, because the digests then
 //! skip what is already stored.
 //!
-//! - `audit`, `tally`, `holes`: find out when to compare
+//! - `audit`, `tally`, `holes`, `relayed`: find out when to compare
 //! - `inventory`: which rooms a site holds for a recovering peer
 //! - `index`: builds a summary of the whole log in memory
 //! - `pull`, `session`: the stored progress for one source, and the running comparison
@@ -31,6 +31,7 @@ mod index;
 mod inventory;
 mod maintenance;
 mod pull;
+mod relayed;
 mod serve;
 mod session;
 mod tally;
@@ -51,6 +52,7 @@ use announce::Announcer;
 use audit::Audits;
 use maintenance::Maintenance;
 use pull::Pull;
+use relayed::RelayedPulls;
 use serve::Job;
 use session::Session;
 
@@ -114,6 +116,7 @@ pub(super) struct Repairs {
     comparisons: BTreeMap<Box<str>, Gcra>,
     announcer: Announcer,
     audits: Audits,
+    relayed: RelayedPulls,
     /// As of the latest scan of the log. The trimmer does not tell the room.
     trimmed: Trimmed,
     maintenance: Maintenance,
@@ -129,7 +132,7 @@ impl Repairs {
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        self.due.into_iter().chain(self.audits.due).min()
+        self.due.into_iter().chain(self.audits.due).chain(self.relayed.deadline()).min()
     }
 
     pub(super) fn is_reading(&self) -> bool {
@@ -178,6 +181,11 @@ impl Repair<'_> {
         &mut self.room.peer_features.repairs
     }
 
+    /// Whether a peering connects the two rooms, or a chain of peerings between equal sites.
+    fn is_connected_to(&self, peer: &BareJid) -> bool {
+        self.room.federation.is_up(peer) || self.topology().is_reached_through_equal_site(peer)
+    }
+
     /// Returns true if the stanza belongs to a repair, and needs no further handling.
     pub(super) fn intercept_for_repair(&mut self, stanza: &Stanza, from: &Jid) -> bool {
         if let Some(call) = Call::read(stanza, self.room.info.site()) {
@@ -218,6 +226,7 @@ impl Repair<'_> {
     /// Does all work that is due. Called after each input.
     pub(super) fn continue_repairs(&mut self) {
         self.continue_audits();
+        self.start_relayed_pulls();
         let repairs = &mut self.room.peer_features.repairs;
         if repairs.due.take().is_none()
             && repairs.jobs.is_empty()

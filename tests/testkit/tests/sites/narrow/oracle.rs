@@ -45,7 +45,7 @@ pub enum Excuse {
     Unshared,
     /// A site has not fetched a message that its retention would delete at once.
     Expired,
-    /// Another site's retention has deleted a file, or a message for an equal site, before it could relay it.
+    /// Retention has deleted a file on its route, or a message or a removal that an equal site can no longer fetch.
     TrimmedOnRoute,
 }
 
@@ -205,6 +205,7 @@ fn check_secrets(fleet: &mut Fleet, excuses: &mut BTreeSet<Excuse>) -> Result<()
 
 fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
     let stored = fleet.stored(site);
+    let remaining = self::kept(fleet);
     let is_outsider = fleet.outsider == Some(site);
     let has_forgotten_withdrawal = is_outsider && fleet.losses.contains(&site) && fleet.losses.len() > 1;
     for number in kept.messages.iter().filter(|number| !is_outsider || !SECRETS.contains(number)) {
@@ -212,6 +213,13 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
         let copies: Vec<_> = stored.iter().filter(|(other, _)| other == number).collect();
         let must_be_removed = kept.removals.contains(number);
         let may_be_removed = fleet.written.get(number).is_some_and(|message| message.is_removed);
+        // A site fetches nothing that is older than what its own retention has deleted.
+        let is_out_of_reach = |remaining: &BTreeSet<usize>| {
+            fleet.shape.is_equal()
+                && fleet.deliberate.was_trimmed(*number)
+                && (!remaining.contains(number) || fleet.deliberate.deleted_on(site).next().is_some())
+        };
+        let [is_message_trimmed, is_removal_trimmed] = [&remaining.messages, &remaining.removals].map(is_out_of_reach);
         match copies[..] {
             // A removal can overtake its message.
             [] if must_be_removed => {}
@@ -223,7 +231,7 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
             [] if fleet.would_delete(site, *number) => {
                 excuses.insert(Excuse::Expired);
             }
-            [] if fleet.shape.is_equal() && fleet.deliberate.was_trimmed(*number) => {
+            [] if is_message_trimmed => {
                 excuses.insert(Excuse::TrimmedOnRoute);
             }
             [] if has_forgotten_withdrawal && (FIRST_GREETING..SECRETS[0]).contains(number) => {
@@ -240,6 +248,9 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
             }
             // The removal, or the only copy of the file, may have been withheld or deleted on purpose.
             [_] if fleet.deliberate.is_doubtful(*number) && (must_be_removed || kept.files.contains(number)) => {}
+            [_] if must_be_removed && is_removal_trimmed => {
+                excuses.insert(Excuse::TrimmedOnRoute);
+            }
             [_] if must_be_removed => return fail("removal missing", details),
             [_] if kept.files.contains(number) && !has_file(fleet, site, *number) => {
                 if !fleet.deliberate.was_trimmed(*number) {

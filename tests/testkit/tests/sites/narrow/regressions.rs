@@ -3,8 +3,8 @@
 use super::plan::Cause::{DeletedResource, LastMember, Password, PeerList, Suspension};
 use super::plan::Shape::{Candidates, Equal, Standby, Star};
 use super::plan::Step::{
-    BackUp, Cut, Destroy, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Mute, Post, Rebuild, Recover, Remove,
-    Restart, RestartBehind, Restore, Retain, Say, Skew, Trim, Undeclare, Wait, Withdraw,
+    BackUp, Cut, Destroy, EditList, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Mute, Post, Rebuild, Recover,
+    Remove, Restart, RestartBehind, Restore, Retain, Say, Skew, Trim, Undeclare, Wait, Withdraw,
 };
 use super::plan::{Plan, Shape, Step};
 
@@ -283,4 +283,18 @@ fn deleted_messages_from_the_preferred_upstream_room_are_no_gap_for_the_fallback
     let chat = [Retain(3, 5), Say(2, 0), Isolate(1), Say(0, 9), Say(0, 10), Say(0, 11), Say(0, 12), Wait(400_000)];
     let failover = [Trim, Interrupt(DeletedResource, 3000), Isolate(3), Post(3, 16), Wait(47_707)];
     check(Candidates, &[&chat[..], &failover].concat());
+}
+
+#[test]
+fn equal_site_gets_the_messages_and_removals_that_only_the_relay_has_deleted() {
+    let before = [Retain(0, 3), Say(1, 0), Wait(1000)];
+    let chat = [Remove(1, 0), Say(1, 1), Say(1, 2), Say(1, 3), Say(1, 4), Wait(400_000), Trim];
+    for absence in [Undeclare(2), Isolate(2)] {
+        check(Equal(3), &[&before[..], &[absence], &chat].concat());
+    }
+}
+
+#[test]
+fn equal_site_recognises_a_relayed_site_that_was_announced_before_its_list_had_it() {
+    check(Equal(3), &[EditList(1), Restart(1), Wait(400_000)]);
 }

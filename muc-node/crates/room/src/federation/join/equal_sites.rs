@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use jid::BareJid;
-use warren_federation::{Announcement, Fmuc, JoinRefusal};
+use warren_federation::{Announcement, Fmuc, JoinRefusal, Policy};
 use warren_model::{Direction, PeeringState, PeeringStatus};
 
 use super::Joins;
@@ -16,6 +16,7 @@ use crate::federation::{FederationState, Peering, Topology};
 /// The further equal sites' rooms on either side of one peering, as announced since its last sync.
 #[derive(Clone, Debug, Default)]
 pub(in crate::federation) struct Relayed {
+    /// Includes the sites that this site's list lacks, because the peer does not repeat them when the list grows.
     by_peer: BTreeSet<BareJid>,
     by_this_room: Vec<BareJid>,
 }
@@ -73,27 +74,28 @@ impl Joins<'_> {
 
     /// Handles `<relaying/>`.
     pub(in crate::federation) fn handle_relayed_sites(&mut self, peer: &BareJid, rooms: &[BareJid]) {
-        let policy = self.room.info.policy();
-        if policy.is_equal(peer)
+        if self.policy().is_equal(peer)
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.parts.relayed.by_peer = policy.equal_rooms().filter(|room| rooms.contains(room)).collect();
+            let rooms = rooms.iter().filter(|room| room.node() == self.room.info.jid().node());
+            peering.parts.relayed.by_peer = rooms.cloned().collect();
         }
     }
 }
 
 impl FederationState {
     /// The rooms of equal sites that take part through another one, each with the direction of that peering.
-    pub(crate) fn relayed_rooms(&self) -> impl Iterator<Item = (&BareJid, Direction)> {
+    pub(crate) fn relayed_rooms<'a>(&'a self, policy: Policy<'a>) -> impl Iterator<Item = (&'a BareJid, Direction)> {
         let connected = self.peerings.values().filter(|peering| peering.state() == PeeringState::Up);
-        connected.flat_map(|peering| peering.parts.relayed.by_peer.iter().map(|room| (room, peering.direction())))
+        let rooms = connected.flat_map(|it| it.parts.relayed.by_peer.iter().map(|room| (room, it.direction())));
+        rooms.filter(move |(room, _)| policy.is_equal(room))
     }
 }
 
 impl Topology<'_> {
     /// Whether `peer` is on an equal site, and a third one carries their messages.
-    pub(super) fn is_reached_through_equal_site(self, peer: &BareJid) -> bool {
-        self.state.relayed_rooms().any(|(room, _)| room == peer)
+    pub(in crate::federation) fn is_reached_through_equal_site(self, peer: &BareJid) -> bool {
+        self.state.relayed_rooms(self.policy()).any(|(room, _)| room == peer)
     }
 
     /// Whether `peer` is on an equal site that does not have this room, which is no fault.

@@ -20,7 +20,7 @@ use crate::io::Effect;
 const INTERVAL: Duration = Duration::from_hours(24);
 /// The time from a sync to its audit. Messages on other routes arrive meanwhile. After a loss, the administrator can
 /// first run a recovery, whose trusted sources know which messages were removed.
-const DELAY_AFTER_SYNC: Duration = Duration::from_mins(5);
+pub(super) const DELAY_AFTER_SYNC: Duration = Duration::from_mins(5);
 /// Equal sites need no recovery, because they audit soon after every sync.
 const DELAY_BETWEEN_EQUALS: Duration = Duration::from_secs(2);
 /// Limits the audits on a link that reconnects often, unless a room has lost data.

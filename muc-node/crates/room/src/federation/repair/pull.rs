@@ -135,7 +135,7 @@ impl Report {
 }
 
 impl Repair<'_> {
-    /// Fetches the messages that `source` has and this room lacks, while their peering is up.
+    /// Fetches the messages that `source` has and this room lacks, while the two are connected.
     pub(in crate::federation) fn pull_archive(&mut self, source: &BareJid) {
         let pull = self.room.peer_features.repairs.pulls.entry(source.clone()).or_default();
         pull.want(Range::ALL);
@@ -240,7 +240,8 @@ impl Repair<'_> {
                 pull.save(&source, &mut self.room.outbox);
             }
             let finished = self.advance_pull(&source, &mut pull);
-            if pull.report.is_none() && !self.room.federation.is_peer(&source) {
+            let is_running = pull.is_busy() && self.is_connected_to(&source);
+            if pull.report.is_none() && !self.room.federation.is_peer(&source) && !is_running {
                 Pull::delete(&source, &mut self.room.outbox);
             } else {
                 self.repairs().pulls.insert(source.clone(), pull);
@@ -366,7 +367,7 @@ impl Repair<'_> {
     /// The trusted sources go first, because they know which messages were removed.
     fn may_pull_uncalled(&self, source: &BareJid) -> bool {
         let mut others = self.room.peer_features.repairs.pulls.iter();
-        self.room.federation.is_up(source)
+        self.is_connected_to(source)
             && (self.is_trusted_source(source)
                 || !others.any(|(other, pull)| pull.is_called() && self.is_trusted_source(other)))
     }

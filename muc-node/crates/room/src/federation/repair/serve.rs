@@ -100,8 +100,8 @@ impl Repair<'_> {
             || self.room.conversation().shares_ended_conversation(peer);
         if !self.policy().is_allowed_peer(peer) || !is_shared {
             Gate::Closed("the room is not shared with this site")
-        } else if self.policy().is_equal(peer) && !self.room.federation.is_up(peer) {
-            // Only a join shows that the peer's room is in the same namespace.
+        } else if self.policy().is_equal(peer) && !self.is_connected_to(peer) {
+            // Only joins show that the peer's room is in the same namespace.
             Gate::Wait
         } else if self.room.delivery.is_syncing(peer) || self.room.offers().require_offer(peer).is_some() {
             Gate::Wait
