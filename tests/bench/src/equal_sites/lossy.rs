@@ -48,14 +48,14 @@ async fn run(company: &mut Company, time: Duration) -> Result<(f64, f64)> {
     let first = company.written;
     let ended_before = ended_links(company)?;
     let end = Instant::now() + time;
-    let mut bytes = fallback_bytes(company).await?;
+    let mut changes = fallback_changes(company);
     let mut was_in_use = false;
     let mut failovers = 0_u32;
     while Instant::now() < end {
         company.say(company.written % NAMES.len())?;
         sleep(MESSAGE_INTERVAL).await;
-        let before = std::mem::replace(&mut bytes, fallback_bytes(company).await?);
-        let is_in_use = bytes > before;
+        let before = std::mem::replace(&mut changes, fallback_changes(company));
+        let is_in_use = changes > before;
         failovers += u32::from(is_in_use && !was_in_use);
         was_in_use = is_in_use;
     }
@@ -63,11 +63,11 @@ async fn run(company: &mut Company, time: Duration) -> Result<(f64, f64)> {
     Ok((failovers.into(), (ended_links(company)? - ended_before).into()))
 }
 
-/// The rooms of the later two sites exchange stanzas only when one of them tries to fail over.
-async fn fallback_bytes(company: &Company) -> Result<u64> {
+/// The peerings between the later two sites change only when one of them tries to fail over.
+fn fallback_changes(company: &Company) -> usize {
     let west = &company.sites[WEST];
     let north = &company.sites[NORTH];
-    Ok(super::site::bytes_sent(west, north).await? + super::site::bytes_sent(north, west).await?)
+    super::site::peering_changes(west, north) + super::site::peering_changes(north, west)
 }
 
 fn ended_links(company: &Company) -> Result<u32> {
@@ -77,11 +77,11 @@ fn ended_links(company: &Company) -> Result<u32> {
 
 /// Causes a failover, to show that a count of zero is meaningful.
 async fn check_detection(company: &mut Company) -> Result<()> {
-    let bytes = fallback_bytes(company).await?;
+    let changes = fallback_changes(company);
     let ended = ended_links(company)?;
     company.links[0].cut();
     company.talk_in_every_room(&[WEST]).await?;
-    let is_detected = fallback_bytes(company).await? > bytes && ended_links(company)? > ended;
+    let is_detected = fallback_changes(company) > changes && ended_links(company)? > ended;
     ensure!(is_detected, "the benchmark has not noticed a failover that it caused");
     Ok(())
 }

@@ -62,11 +62,11 @@ pub async fn enter(site: &Site) -> Result<User> {
     Ok(User::new(client))
 }
 
-/// The size of the stanzas that the rooms of `site` have sent to those of `other`.
-pub async fn bytes_sent(site: &Site, other: &Site) -> Result<u64> {
-    let (_, metrics) = site.node().get("/metrics").await?;
-    let series = format!("warren_peer_sent_bytes_total{{peer=\"rooms.{}\"}} ", other.domain);
-    Ok(metrics.lines().find_map(|line| line.strip_prefix(&series)).map_or(Ok(0), str::parse)?)
+/// The number of log lines in which `site` reports a new state of its peerings with `other`.
+pub fn peering_changes(site: &Site, other: &Site) -> usize {
+    let peer = format!("rooms.{}", other.domain);
+    let is_change = |line: &&str| line.contains("peering state changed") || line.contains("peerings changed state");
+    site.node().log().lines().filter(is_change).filter(|line| line.contains(&peer)).count()
 }
 
 /// Whether the store has at least this many of the users' messages.
