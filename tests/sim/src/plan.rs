@@ -333,7 +333,9 @@ impl Plan {
 
     /// When the run ends.
     pub fn end_time(&self) -> Micros {
-        self.final_phase_start() + 440 * SEC
+        // Five minutes after their tree has settled, the equal sites that are not neighbours compare their archives.
+        let comparison = if self.has_equal_sites() { 300 * SEC } else { 0 };
+        self.final_phase_start() + 440 * SEC + comparison
     }
 
     /// Decides whether the room on site 1 is a replica. A replica accepts joins only from other replicas, so the room is

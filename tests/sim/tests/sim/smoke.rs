@@ -301,6 +301,7 @@ fn swarm_seeds_with_people_pass() {
         (1_799_010_000_548, "the source has messages of a copy that a withdrawal has deleted"),
         (8_920_000_018, "a user writes on a rebuilt hub before a ship has returned the room's members"),
         (8_920_000_059, "a user writes on a rebuilt hub before the standby has returned the room's members"),
+        (1_799_102_471_005, "a rate limit delays the early copies of a catch-up for longer than the timeout"),
     ] {
         assert!(!Plan::draws_equal_sites(seed), "--swarm does not replay seed {seed}");
         let violations = run_plan(Plan::swarm(seed).with_people().with_owners(), None, false).violations;

@@ -7,7 +7,7 @@ use warren_federation::{EarlyReceipt, EarlySignal, Event, Fmuc, Loss, wire};
 use warren_model::backlog::BacklogLimits;
 use warren_model::{Direction, FmucKeyRow, LogKind, PeeringState, Row, Seq};
 use warren_xmpp::broadcast::PeerClass;
-use warren_xmpp::{Content, Stanza};
+use warren_xmpp::{Content, Stanza, ns};
 
 use super::arrivals::Arrival;
 use super::candidates::{MAX_EARLY_BYTES, may_overtake};
@@ -31,6 +31,12 @@ impl Sequence<'_> {
         match (&fmuc.early, self.room.federation.peering_state(peer)) {
             // An early copy can also overtake the response to this room's join.
             (Some(EarlySignal::Copy), Some(PeeringState::Joining | PeeringState::Syncing | PeeringState::Up)) => {
+                // A catch-up starts with the early copies, which a rate limit can delay for longer than the timeout.
+                if stanza.content.has("delay", ns::DELAY)
+                    && let Some(peering) = self.room.federation.peering_mut(peer)
+                {
+                    peering.receive.record_catch_up(self.now.mono);
+                }
                 // Clients ignore a reaction that precedes its message.
                 let target = reaction_target(&stanza.content);
                 if target.as_ref().is_none_or(|id| self.room.federation.early.acknowledgements.target(id).is_some())

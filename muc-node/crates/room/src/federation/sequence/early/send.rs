@@ -119,10 +119,11 @@ impl SequenceSender<'_> {
     }
 
     pub(in crate::federation) fn handle_early_receipt(&mut self, peer: &BareJid, id: &str, is_stored: bool) {
-        let Some(copies) = self.room.federation.peering_mut(peer).map(|peering| &mut peering.parts.early) else {
-            return;
-        };
+        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        let copies = &mut peering.parts.early;
         let Some(at) = copies.unanswered.iter().position(|copy| *copy.id == *id) else { return };
+        // The peer is still working through the copies, so the sequence behind them is not lost.
+        peering.receive.record_catch_up(self.now.mono);
         let seq = copies.unanswered.remove(at).seq;
         if is_stored {
             copies.progress.insert(seq, Progress::Stored);
