@@ -1,8 +1,6 @@
 //! Step 4 of reconciliation: applies the Kubernetes objects that each MucService owns (its children), and sends the
 //! configuration of services, peers and rooms to the pods.
 
-use std::time::Duration;
-
 use kube::runtime::reflector::ObjectRef;
 use warren_control::{ApplyOutcome, Refusal};
 use warren_model::{Generation, Object, ObjectKind, ObjectName};
@@ -12,11 +10,8 @@ use crate::build::{Details, Item, ServiceKey, Verdict};
 use crate::children::{is_owned_by, sync_children};
 use crate::engine::Context;
 use crate::error::Wait;
-use crate::releases::{self, Release};
 use crate::{certificates, removal};
 
-/// The delay before an object that the pods already have is sent again after a failed call.
-const RESEND_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// How many deleted objects can conflict with a new one: one with its name, and another with its address.
 const MAX_HOLDERS: usize = 2;
 
@@ -67,7 +62,7 @@ pub async fn apply(ctx: &Context, item: &Item) -> Result<Programmed, WriteError>
         return Ok(Programmed::Pending(Wait::Dependency(missing)));
     }
     for service in &item.services {
-        match program(ctx, item, service, object).await {
+        match program(ctx, service, object).await {
             Programmed::Yes => {}
             other => return Ok(other),
         }
@@ -134,45 +129,12 @@ fn not_current(ctx: &Context, service: &ServiceKey, name: &ObjectName) -> Option
     is_missing.then(|| name.clone())
 }
 
-/// Sends an object to the pods of a service, unless they have received its current version under their current release.
-pub(crate) async fn program(ctx: &Context, item: &Item, service: &ServiceKey, object: &Object) -> Programmed {
-    let view = ctx.pods.view(service, object);
-    let oldest = ctx.node_health.oldest_release(service);
-    let unsupported = unsupported_field(object, service, oldest);
-    if view.current {
+/// Sends an object to the pods of a service, unless they have its current version.
+pub(crate) async fn program(ctx: &Context, service: &ServiceKey, object: &Object) -> Programmed {
+    if ctx.pods.view(service, object).current {
         ctx.pods.witness(service, object);
-        if oldest.is_none() || oldest == view.stamp {
-            return Programmed::Yes;
-        }
-        if unsupported.is_some() {
-            // Sending the object now would remove the field from the store. But a node of the earlier release may
-            // already have done so, before a poll revealed that node.
-            ctx.pods.distrust_stamp(service, &object.name);
-            return Programmed::Yes;
-        }
-    } else if let Some(wait) = unsupported {
-        return if view.reachable { Programmed::Pending(wait) } else { Programmed::NoNodes };
+        return Programmed::Yes;
     }
-    match send(ctx, service, &releases::stamped(object, oldest)).await {
-        Programmed::NoNodes | Programmed::Pending(_) if view.current => {
-            ctx.requeue(item, RESEND_RETRY_DELAY);
-            Programmed::Yes
-        }
-        programmed => programmed,
-    }
-}
-
-/// Returns why `object` must be held back from nodes whose oldest release is `oldest`.
-fn unsupported_field(object: &Object, service: &ServiceKey, oldest: Option<Release>) -> Option<Wait> {
-    let (field, needed) = releases::newest_field(&object.body)?;
-    match oldest {
-        Some(oldest) if oldest >= needed => None,
-        Some(_) => Some(Wait::OutdatedNode { field, needed, service: service.1.clone() }),
-        None => Some(Wait::UnknownRelease(field)),
-    }
-}
-
-async fn send(ctx: &Context, service: &ServiceKey, object: &Object) -> Programmed {
     for _ in 0..=MAX_HOLDERS {
         let Some(answer) = ctx.pods.apply(service, object).await else { return Programmed::NoNodes };
         ctx.metrics.record_call("apply");

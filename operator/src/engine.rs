@@ -163,7 +163,7 @@ fn on_pod_event(ctx: &Context, event: PodEvent) {
             enqueue_orphans(ctx, &service);
             enqueue_members(ctx, &service);
         }
-        PodEvent::HostingChanged(service) | PodEvent::ReleaseChanged(service) => enqueue_members(ctx, &service),
+        PodEvent::HostingChanged(service) => enqueue_members(ctx, &service),
         PodEvent::ProblemsChanged(service) => {
             for name in ctx.plan().members(&service).filter(|name| name.kind != ObjectKind::FederatedRoom) {
                 ctx.enqueue(name, Duration::ZERO);

@@ -3,7 +3,6 @@
 use warren_model::ObjectName;
 
 use crate::api::WriteError;
-use crate::releases::Release;
 
 /// What an accepted object waits for. The text is the message of its `Programmed` condition.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -14,22 +13,6 @@ pub enum Wait {
     /// The object's predecessor is still in the pods.
     #[error("waiting for the removal of a deleted object with the same name or address")]
     Removal,
-    /// The nodes have not reported their releases yet.
-    #[error("waiting for all nodes to confirm that they support {0}")]
-    UnknownRelease(&'static str),
-    /// A node would ignore a field.
-    #[error(
-        "{field} needs release {needed}, but a node of MucService {service} runs an earlier release; finish the \
-         upgrade, and check that spec.image pins no earlier release"
-    )]
-    OutdatedNode {
-        /// The field's path.
-        field: &'static str,
-        /// The release that introduced the field.
-        needed: Release,
-        /// The name of the MucService.
-        service: String,
-    },
     /// The call to the pods has failed.
     #[error("the pods have not acknowledged the change; retrying")]
     Acknowledgement,
@@ -60,8 +43,8 @@ pub enum ReconcileError {
 
 impl ReconcileError {
     /// All results of [`Self::label`].
-    pub const LABELS: [&str; 8] =
-        ["api", "child", "dependency", "node_outdated", "node_unavailable", "rejected", "removal", "secret_unread"];
+    pub const LABELS: [&str; 7] =
+        ["api", "child", "dependency", "node_unavailable", "rejected", "removal", "secret_unread"];
 
     /// The value of the label `error` in the metrics.
     pub fn label(&self) -> &'static str {
@@ -69,8 +52,7 @@ impl ReconcileError {
             Self::Api(_) => "api",
             Self::Child(_) => "child",
             Self::Waiting(Wait::Dependency(_)) => "dependency",
-            Self::Waiting(Wait::OutdatedNode { .. }) => "node_outdated",
-            Self::Waiting(Wait::UnknownRelease(_) | Wait::Acknowledgement) => "node_unavailable",
+            Self::Waiting(Wait::Acknowledgement) => "node_unavailable",
             Self::Rejected(_) => "rejected",
             Self::Removal | Self::Waiting(Wait::Removal) => "removal",
             Self::SecretUnread => "secret_unread",

@@ -39,7 +39,6 @@ pub mod planner;
 pub mod plugin;
 pub mod pods;
 pub mod queue;
-pub mod releases;
 mod removal;
 pub mod report;
 pub mod rollout;

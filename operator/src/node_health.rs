@@ -1,5 +1,4 @@
-//! Polls the nodes of each MucService for their problems, their releases and the identity of their store. Only the
-//! leader does this.
+//! Polls the nodes of each MucService for their problems and the identity of their store. Only the leader does this.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -16,7 +15,6 @@ use crate::build::ServiceKey;
 use crate::engine::random;
 use crate::nodes::Nodes;
 use crate::pods::{Endpoint, PodEvent, Security};
-use crate::releases::Release;
 use crate::validate::sanitise_message;
 
 /// The mean interval between two polls of one service.
@@ -55,7 +53,6 @@ struct Health {
     sites: Sites,
     copies: Option<u64>,
     recovery: Option<RecoveryStatus>,
-    oldest_release: Option<Release>,
 }
 
 impl NodeHealth {
@@ -118,12 +115,6 @@ impl NodeHealth {
         let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
         monitors.get(service)?.health.borrow().store_id.clone()
     }
-
-    /// Returns the oldest release among the nodes of `service`. `None` means unknown, and is less than any release.
-    pub fn oldest_release(&self, service: &ServiceKey) -> Option<Release> {
-        let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
-        monitors.get(service)?.health.borrow().oldest_release
-    }
 }
 
 async fn poll(
@@ -141,7 +132,6 @@ async fn poll(
         let reported = match current.status().await {
             Ok(status) => {
                 health.store_id = store_id(&status).or(health.store_id);
-                health.oldest_release = oldest_release(&status, health.oldest_release);
                 confirm_sites(&status, &mut previous_sites, &mut health.sites);
                 let copies = status.nodes.iter().map(|node| node.ready.then_some(node.copies)).sum::<Option<u64>>();
                 if std::mem::replace(&mut previous_copies, copies) == copies {
@@ -152,16 +142,11 @@ async fn poll(
                 }
                 Some(status.problems)
             }
-            Err(error) if error.kind == ErrorKind::Unsupported || current.is_empty() => {
-                health.oldest_release = (!current.is_empty()).then_some(Release::V0_1);
-                Some(Vec::new())
-            }
+            Err(error) if error.kind == ErrorKind::Unsupported || current.is_empty() => Some(Vec::new()),
             // Keep the previous problems, because they may still exist. The `Available` condition already reports that
             // the pods are unreachable.
             Err(error) => {
                 tracing::debug!(?service, %error, "cannot read the status of the nodes");
-                // The nodes may return with another release.
-                health.oldest_release = None;
                 None
             }
         };
@@ -170,9 +155,7 @@ async fn poll(
         }
         let before = publish.send_replace(health.clone());
         // The receiver is dropped only during shutdown.
-        if health.oldest_release.is_some() && health.oldest_release != before.oldest_release {
-            let _ = events.send(PodEvent::ReleaseChanged(service.clone()));
-        } else if before != health {
+        if before != health {
             let _ = events.send(PodEvent::ProblemsChanged(service.clone()));
         }
         sleep(POLL_INTERVAL.mul_f64(0.75 + 0.5 * random())).await;
@@ -221,14 +204,6 @@ fn store_id(status: &Status) -> Option<String> {
         (1..=MucServiceStatus::MAX_STORE_ID_CHARS).contains(&id.len()) && id.chars().all(|c| c.is_ascii_alphanumeric())
     };
     status.nodes.iter().map(|node| &node.store.id).find(is_valid).cloned()
-}
-
-/// Returns the oldest release in `status`. A node that has not responded counts with the `previous` result.
-fn oldest_release(status: &Status, previous: Option<Release>) -> Option<Release> {
-    if status.problems.iter().any(|problem| problem.reason == NODE_OUTDATED) {
-        return Some(Release::V0_1);
-    }
-    status.nodes.iter().map(|node| if node.responded { Release::parse(&node.version) } else { previous }).min()?
 }
 
 /// Problems by reason and subject.
@@ -353,19 +328,6 @@ mod tests {
         let reported = [problem(NODE_OUTDATED, "cannot report"), problem("NoService", "no MucService is applied")];
         debouncer.update(&reported);
         assert_eq!(debouncer.update(&reported), Some(Vec::new()));
-    }
-
-    #[test]
-    fn oldest_release_rises_only_when_every_node_has_responded() {
-        let with = |versions: [&str; 2], previous| {
-            let nodes = versions.map(|it| serde_json::json!({"responded": !it.is_empty(), "version": it}));
-            oldest_release(&serde_json::from_value(serde_json::json!({"nodes": nodes})).unwrap(), previous)
-        };
-        assert_eq!(with(["0.3.0", "0.2.0"], None), Some(Release::V0_2));
-        assert_eq!(with(["0.3.0-rc.1", "0.20.0"], Some(Release::V0_2)), Some(Release::V0_3));
-        assert_eq!(with(["0.3.0", ""], None), None);
-        assert_eq!(with(["0.3.0", ""], Some(Release::V0_2)), Some(Release::V0_2));
-        assert_eq!(with(["0.3.0", ""], Some(Release::V0_4)), Some(Release::V0_3));
     }
 
     #[test]

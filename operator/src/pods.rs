@@ -58,8 +58,6 @@ pub enum PodEvent {
     HostingChanged(ServiceKey),
     /// A problem that the service's nodes report has started, changed or ended.
     ProblemsChanged(ServiceKey),
-    /// The oldest release among the service's nodes has changed, or has become known.
-    ReleaseChanged(ServiceKey),
 }
 
 /// The operator's connection to one pod of a MucService, and the state received over it.

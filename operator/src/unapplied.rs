@@ -23,7 +23,7 @@ pub async fn maintain(ctx: &Context, item: &Item) -> Result<(), ReconcileError> 
     if has_service && ctx.pods.lacks(service, &item.name, &item.uid, Generation(0)) {
         let object = Object::reservation(item.name.clone(), item.uid.clone(), jid.clone());
         // A rejection means that the address is in use.
-        if let Programmed::Pending(wait) = apply::program(ctx, item, service, &object).await {
+        if let Programmed::Pending(wait) = apply::program(ctx, service, &object).await {
             return Err(wait.into());
         }
     }

@@ -5,15 +5,11 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use warren_control::ObjectReport;
 use warren_model::{Body, Generation, Object, ObjectKind, ObjectName};
 
-use crate::releases::{Release, split_stamp};
-
 #[derive(Default)]
 pub(super) struct Inventory {
     reports: BTreeMap<ObjectName, ObjectReport>,
     /// The uid, generation and digest of each object that the pods have acknowledged.
     acked: HashMap<ObjectName, (String, Generation, String)>,
-    /// The objects that may be stored incompletely, whatever their stamp says.
-    distrusted: HashSet<ObjectName>,
     /// The uid of each room that has been both declared and in the pods during the current connection.
     witnessed: HashMap<ObjectName, String>,
     /// The rooms whose desired version the pods had stored when `count_current_rooms` last ran.
@@ -40,7 +36,6 @@ impl Inventory {
     /// Records that the pods have stored `object`.
     pub fn record_ack(&mut self, object: &Object) {
         self.acked.insert(object.name.clone(), (object.uid.clone(), object.generation, object.digest.clone()));
-        self.distrusted.remove(&object.name);
         self.invalidate(&object.name);
         self.witness(object);
     }
@@ -61,7 +56,6 @@ impl Inventory {
     pub fn remove(&mut self, name: &ObjectName) {
         self.reports.remove(name);
         self.acked.remove(name);
-        self.distrusted.remove(name);
         self.witnessed.remove(name);
         self.current_rooms.remove(name);
         self.uncounted_rooms.remove(name);
@@ -128,27 +122,10 @@ impl Inventory {
 
     /// Whether the pods have durably stored this version of the object.
     pub fn is_current(&self, object: &Object) -> bool {
-        self.stored_digest(object).is_some()
-    }
-
-    /// Returns the release with which the pods have stored this version of the object.
-    pub fn stamp(&self, object: &Object) -> Option<Release> {
-        if self.distrusted.contains(&object.name) { None } else { split_stamp(self.stored_digest(object)?).1 }
-    }
-
-    /// Ignores the stamp of an object until the pods acknowledge it again.
-    pub fn distrust_stamp(&mut self, name: &ObjectName) {
-        self.distrusted.insert(name.clone());
-    }
-
-    /// Returns the stamped digest under which the pods have this version of the object.
-    fn stored_digest(&self, object: &Object) -> Option<&str> {
         let acked = self.acked.get(&object.name).filter(|(uid, ..)| *uid == object.uid);
         let acked = acked.map(|(_, generation, digest)| (*generation, digest));
         let reported = self.report(object).map(|report| (report.generation, &report.digest));
-        acked.into_iter().chain(reported).find_map(|(generation, digest)| {
-            (generation == object.generation && split_stamp(digest).0 == object.digest).then_some(digest.as_str())
-        })
+        acked.into_iter().chain(reported).any(|version| version == (object.generation, &object.digest))
     }
 
     /// Counts the rooms whose `desired` version the pods have stored. It looks up only the rooms that have changed since
@@ -200,15 +177,11 @@ mod tests {
     }
 
     #[test]
-    fn object_is_current_with_any_stamp() {
+    fn object_with_another_digest_is_not_current() {
         let mut inventory = Inventory::default();
         let room = room(0);
-        for stamp in [None, Some(Release::V0_3), Some(Release::V0_4)] {
-            inventory.record_ack(&crate::releases::stamped(&room, stamp));
-            assert_eq!((inventory.is_current(&room), inventory.stamp(&room)), (true, stamp));
-            inventory.distrust_stamp(&room.name);
-            assert_eq!((inventory.is_current(&room), inventory.stamp(&room)), (true, None));
-        }
+        inventory.record_ack(&room);
+        assert!(inventory.is_current(&room));
         assert!(!inventory.is_current(&Object { digest: "rotated".to_owned(), ..room }));
     }
 

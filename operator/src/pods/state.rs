@@ -7,7 +7,6 @@ use warren_model::{Generation, Object, ObjectName};
 
 use super::Pods;
 use crate::build::ServiceKey;
-use crate::releases::Release;
 
 /// The state of an object in the pods of its service.
 #[derive(Clone, Debug, Default)]
@@ -18,8 +17,6 @@ pub struct View {
     pub unreachable_for: Duration,
     /// Whether the pods have durably stored this version of the object.
     pub current: bool,
-    /// The oldest release among the nodes when they stored it, if that is known.
-    pub stamp: Option<Release>,
     /// The latest state of the object that the pods have reported.
     pub report: Option<ObjectReport>,
 }
@@ -61,15 +58,7 @@ impl Pods {
             reachable: connection.client.is_some(),
             unreachable_for: connection.unreachable_since.map_or(Duration::ZERO, |since| since.elapsed()),
             current: connection.inventory.is_current(object),
-            stamp: connection.inventory.stamp(object),
             report: connection.inventory.report(object).cloned(),
-        }
-    }
-
-    /// Hides the stamp of an object from [`Pods::view`] until the pods acknowledge the object again.
-    pub fn distrust_stamp(&self, service: &ServiceKey, name: &ObjectName) {
-        if let Some(connection) = self.lock().get_mut(service) {
-            connection.inventory.distrust_stamp(name);
         }
     }
 

@@ -210,11 +210,8 @@ async fn pod_without_the_administration_api_has_no_problems() {
     health.sync(&[(service.clone(), ([endpoint].into(), Security::Plain))].into());
     let services = [service.clone()];
     assert_eq!(health.problems(&services), None);
-    for expected in [PodEvent::ReleaseChanged, PodEvent::ProblemsChanged] {
-        let event = timeout(Duration::from_mins(1), received.recv()).await.unwrap();
-        assert_eq!(event, Some(expected(service.clone())));
-    }
+    let event = timeout(Duration::from_mins(1), received.recv()).await.unwrap();
+    assert_eq!(event, Some(PodEvent::ProblemsChanged(service)));
     assert_eq!(health.problems(&services), Some(Vec::new()));
-    assert_eq!(health.oldest_release(&service), Some(crate::releases::Release::V0_1));
     runtime.shutdown_background();
 }

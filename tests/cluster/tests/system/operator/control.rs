@@ -60,10 +60,8 @@ fn room_counts_a_peer_that_shares_it_and_has_never_connected() {
 }
 
 #[test]
-fn only_objects_that_were_stored_under_another_release_are_sent_again() {
-    const STAMP: &str = concat!("@", env!("CARGO_PKG_VERSION"));
-    // Operators up to release 0.4.0 wrote no stamp.
-    const ROOMS: [(&str, &str); 3] = [("unstamped", ""), ("upgraded", "@0.3.0"), ("rolled-back", "@99.0.0")];
+fn only_objects_that_are_stored_with_another_digest_are_sent_again() {
+    const ROOMS: [&str; 3] = ["tea", "coffee", "cocoa"];
     scenario(async |cluster| {
         cluster.require(REQUIRED_CAPABILITIES)?;
         let world = World::new(cluster, "resend").await?;
@@ -73,30 +71,28 @@ fn only_objects_that_were_stored_under_another_release_are_sent_again() {
         let mut operator = world.operator("first", false)?;
         world.service(&acceptor, control).await?;
         let _link = acceptor.accept(WAIT_TIMEOUT).await?;
-        for name in ROOMS.map(|(name, _)| name).into_iter().chain(["complete"]) {
+        for name in ROOMS.into_iter().chain(["unchanged"]) {
             world.apply(&room(name, &json!({"config": {"urgent": {}}}))).await?;
             world.wait_for_condition("froom", name, "Ready", "True").await?;
         }
         let client = Client::new(control, ClientSide::plaintext(control)?);
-        let stamped = async || {
-            let stored = client.list(&[]).await?;
-            ensure!(stored.len() == 5 && stored.iter().all(|(.., digest)| digest.ends_with(STAMP)), "{stored:?}");
-            Ok(stored)
-        };
-        let stored = eventually("all objects are stamped", async || stamped().await).await?;
+        let stored = client.list(&[]).await?;
         operator.signal("TERM")?;
         operator.wait_for_exit().await?;
 
-        for (name, uid, generation, digest) in stored {
-            let Some((room, stamp)) = ROOMS.iter().find(|(room, _)| *room == name.name) else { continue };
-            let jid = format!("{room}@{}", world.domain()).parse()?;
+        for (name, uid, generation, _) in stored.iter().filter(|(name, ..)| ROOMS.contains(&&*name.name)).cloned() {
+            let jid = format!("{}@{}", name.name, world.domain()).parse()?;
             let body = Body::Room { jid, config: RoomConfig::default(), destroy_on_delete: false };
-            client.apply(&Object { name, uid, generation, digest: digest.replace(STAMP, stamp), body }).await?;
+            client.apply(&Object { name, uid, generation, digest: "earlier".to_owned(), body }).await?;
         }
         let versions = ["get", "froom", "-n", world.name(), "-o=jsonpath={.items[*].metadata.resourceVersion}"];
         let before = world.kubectl.run(&versions).await?;
         let successor = world.operator("second", false)?;
-        eventually("the incomplete rooms are replaced", async || stamped().await).await?;
+        eventually("the differing rooms are replaced", async || {
+            ensure!(client.list(&[]).await? == stored);
+            Ok(())
+        })
+        .await?;
         sleep(Duration::from_secs(1)).await;
         let calls = successor.metric("warren_operator_calls_total").await?;
         ensure!((calls - 3.0).abs() < 0.5, "{calls} objects were sent");
