@@ -105,11 +105,15 @@ fn route<B>(admin: &Admin, request: &Request<B>) -> Response<Full<Bytes>> {
         "/ready" => match admin.health.unready_reasons().as_slice() {
             [] => text(StatusCode::OK, "ready\n".to_owned()),
             missing => {
-                // The operator copies this line into the status of the MucService.
-                let wait = admin
-                    .health
-                    .store_wait()
-                    .map(|cause| format!("store: waiting for the database: {}\n", Escaped(cause)));
+                // The operator recognises these lines by their beginning.
+                let wait = admin.health.store_wait().map(|wait| match wait {
+                    health::StoreWait::Database(cause) => {
+                        format!("store: waiting for the database: {}\n", Escaped(cause))
+                    }
+                    health::StoreWait::OtherProtocol(cause) => {
+                        format!("store: waiting for nodes of another protocol: {}\n", Escaped(cause))
+                    }
+                });
                 text(StatusCode::SERVICE_UNAVAILABLE, format!("{}{}\n", wait.unwrap_or_default(), missing.join("\n")))
             }
         },

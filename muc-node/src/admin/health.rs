@@ -30,12 +30,20 @@ impl Default for ShardBitmap {
     }
 }
 
+/// What a starting node waits for before it can open its store, with the details.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum StoreWait {
+    /// The database is unreachable.
+    Database(String),
+    /// Nodes of another protocol number serve the store.
+    OtherProtocol(String),
+}
+
 /// The state behind the probes: the readiness conditions, and the time at which the event loop last ran.
 #[derive(Debug, Default)]
 pub struct Health {
     store_open: AtomicBool,
-    /// Why the database is unreachable, while the node waits for it at startup.
-    store_wait: Mutex<Option<String>>,
+    store_wait: Mutex<Option<StoreWait>>,
     manifests: AtomicBool,
     link: AtomicBool,
     /// The node is ready even without its link.
@@ -93,13 +101,14 @@ impl Health {
         &self.observations
     }
 
-    /// Records why the node is waiting for its database, or that it has stopped waiting.
-    pub fn set_store_wait(&self, cause: Option<String>) {
-        *self.store_wait.lock().unwrap_or_else(PoisonError::into_inner) = cause;
+    /// Records why the node cannot open its store yet, or that it has stopped waiting. Returns whether that is new.
+    pub fn set_store_wait(&self, cause: Option<StoreWait>) -> bool {
+        let mut current = self.store_wait.lock().unwrap_or_else(PoisonError::into_inner);
+        std::mem::replace(&mut *current, cause) != *current
     }
 
-    /// Why the node is waiting for its database, if it is.
-    pub fn store_wait(&self) -> Option<String> {
+    /// Why the node cannot open its store yet, if it is waiting.
+    pub fn store_wait(&self) -> Option<StoreWait> {
         self.store_wait.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

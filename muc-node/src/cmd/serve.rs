@@ -360,7 +360,8 @@ async fn open_store(
             let domain = declared.or_else(|| args.domain.clone());
             let idle_timeout = (ttl / 2).min(Duration::from_secs(1));
             let options = PostgresOptions { idle_timeout, ..PostgresOptions::default() };
-            let mut postgres = open_postgres(&dsn, options, args.wait.is_enabled(may_await_service), health).await?;
+            let mut postgres =
+                open_postgres(&dsn, options, ttl, args.wait.is_enabled(may_await_service), health).await?;
             blocking(move || {
                 if let Some(domain) = domain {
                     postgres.bind_to_service(&domain)?;

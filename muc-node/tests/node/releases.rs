@@ -8,6 +8,7 @@ mod listeners;
 mod network;
 mod paired;
 mod people;
+mod previous_node;
 mod system;
 mod upgraded;
 

@@ -2,6 +2,11 @@
 
 use crate::{Epoch, Incarnation, Shard};
 
+/// The protocol number that the nodes of one store, and their operator, must share. A node that states none has 0.
+///
+/// Raise it for a change that an earlier build cannot ignore, and add a step for the new number to both schemas.
+pub const NODE_PROTOCOL: u32 = 1;
+
 /// The membership state of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NodeState {

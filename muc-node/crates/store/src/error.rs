@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use warren_model::cluster::NODE_PROTOCOL;
+
 /// Part of every error that a limit on the number of connections has caused.
 pub(crate) const CONNECTION_DEMAND: &str = "each node needs up to";
 
@@ -49,6 +51,19 @@ pub enum StoreError {
         found: u32,
         /// The schema version of this build.
         known: u32,
+    },
+    /// The store needs a migration that its running nodes would not survive.
+    #[error(
+        "nodes of protocol {found} serve the store {name} ({nodes}), and this version of Warren has protocol {NODE_PROTOCOL}: stop all of them, so that the store can be migrated",
+        nodes = .nodes.join(", ")
+    )]
+    OtherProtocol {
+        /// Server and database.
+        name: String,
+        /// The protocol number of the running nodes.
+        found: u32,
+        /// Their names.
+        nodes: Vec<String>,
     },
     /// The store maps rooms to shards with an unsupported scheme.
     #[error(

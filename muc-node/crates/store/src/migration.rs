@@ -21,16 +21,21 @@ pub struct Step {
     /// Substitutes for the tables and columns that this step adds. They let read-only commands query a store that has
     /// not had this step yet.
     pub shims: &'static [Shim],
-    /// The oldest schema version that a node may have and still use the store after this step. It is above 1 only for a
-    /// step that removes something from the schema.
-    pub oldest: u32,
+    /// The [protocol number](warren_model::cluster::NODE_PROTOCOL) that this step introduces. Nodes that do not know
+    /// the step can no longer use the store.
+    pub protocol: Option<u32>,
 }
 
 impl Step {
     /// Creates a step that only adds to the schema, so older nodes keep working. If queries read the new tables or
     /// columns, also call [`Self::with_shims`].
     pub const fn new(description: &'static str, sql: &'static str) -> Self {
-        Self { description, sql, shims: &[], oldest: 1 }
+        Self { description, sql, shims: &[], protocol: None }
+    }
+
+    /// Creates the step that introduces a protocol number.
+    pub const fn protocol(number: u32, sql: &'static str) -> Self {
+        Self { description: "raise the nodes' protocol number", sql, shims: &[], protocol: Some(number) }
     }
 
     /// Sets the stand-ins for the tables and columns that this step adds, so that read-only commands can query an
@@ -44,6 +49,11 @@ impl Step {
 /// The steps that a store at schema `found` lacks.
 pub fn pending(steps: &'static [Step], found: u32) -> &'static [Step] {
     steps.get(found as usize..).unwrap_or_default()
+}
+
+/// The protocol number of the nodes that serve a store at schema `found`.
+pub fn protocol(steps: &[Step], found: u32) -> u32 {
+    steps.iter().take(found as usize).filter_map(|step| step.protocol).max().unwrap_or_default()
 }
 
 /// Returns the substitutes for missing tables and columns that let current queries run on a store at schema version

@@ -1,4 +1,4 @@
-//! Waits at startup for a PostgreSQL server that is not up yet.
+//! Waits at startup for a PostgreSQL server that is not up yet, and for nodes of another protocol number to stop.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use tokio::time::sleep;
 use warren_store::{Postgres, PostgresOptions, StoreError};
 
 use super::blocking;
-use crate::admin::health::Health;
+use crate::admin::health::{Health, StoreWait};
 
 /// The pause between attempts. Each attempt itself keeps trying for [`PostgresOptions::connect_timeout`].
 const RETRY_INTERVAL: Duration = Duration::from_millis(500);
@@ -36,23 +36,30 @@ impl WaitArgs {
     }
 }
 
-/// Opens the store. If `wait` is true, retries for as long as the server is down, and shows the cause in `health`.
+/// Opens the store, and shows in `health` what that waits for. It always waits for nodes of another protocol number,
+/// whose lease lasts for `ttl`. If `wait` is true, it also retries for as long as the server is down.
 pub(super) async fn open_postgres(
     dsn: &str,
     options: PostgresOptions,
+    ttl: Duration,
     wait: bool,
     health: &Health,
 ) -> anyhow::Result<Postgres> {
     loop {
         let dsn = dsn.to_owned();
-        match blocking(move || Ok(Postgres::open(&dsn, options))).await? {
+        match blocking(move || Ok(Postgres::open_with_lease(&dsn, options, ttl))).await? {
             Err(StoreError::Unreachable { name, why, transient: true }) if wait => {
                 let cause = format!("{name}: {why}");
-                if health.store_wait().as_ref() != Some(&cause) {
+                health.store().record_failure(&cause);
+                if health.set_store_wait(Some(StoreWait::Database(cause))) {
                     tracing::warn!(store = name, why, "waiting for the database");
                 }
-                health.store().record_failure(&cause);
-                health.set_store_wait(Some(cause));
+                sleep(RETRY_INTERVAL).await;
+            }
+            Err(error @ StoreError::OtherProtocol { .. }) => {
+                if health.set_store_wait(Some(StoreWait::OtherProtocol(error.to_string()))) {
+                    tracing::warn!(why = %error, "waiting for nodes of another protocol to stop");
+                }
                 sleep(RETRY_INTERVAL).await;
             }
             result => {

@@ -8,6 +8,7 @@
 use std::collections::BTreeMap;
 
 use tokio_postgres::Row;
+use warren_model::cluster::NODE_PROTOCOL;
 use warren_model::{Batch, Epoch, Undelivered, UnixMs};
 
 use super::columns::{decode_all, scalar};
@@ -111,8 +112,9 @@ async fn join_in_transaction(wire: &mut Wire, join: &Join) -> Result<Joined, PgE
     let calls = [
         Call::new("UPDATE meta SET last_lane = $1", [Box::new(int(lane.0)) as _]),
         Call::new(
-            "INSERT INTO pod (incarnation, name, address, beat, gone, connections) VALUES ($1, $2, $3, 0, false, 0)",
-            [own(), Box::new(&*join.name), Box::new(&*join.address)],
+            "INSERT INTO pod (incarnation, name, address, beat, gone, connections, protocol) \
+             VALUES ($1, $2, $3, 0, false, 0, $4)",
+            [own(), Box::new(&*join.name), Box::new(&*join.address), Box::new(i64::from(NODE_PROTOCOL))],
         ),
         Call::new(
             "INSERT INTO lane (incarnation, id, n, epoch, batch, open) VALUES ($1, $2, 0, 0, 0, true)",

@@ -34,6 +34,7 @@ mod files;
 mod group;
 mod owners;
 mod pool;
+mod predecessors;
 mod read;
 mod rows;
 mod schema;
@@ -59,6 +60,8 @@ use crate::{Backend, CommitError, Incarnation, Ownership, Query, QueryResult, Re
 
 /// The statement timeout of a migration, which may have to index every stored message.
 const MIGRATION_TIMEOUT: Duration = Duration::from_hours(1);
+/// The default of the nodes' `--ttl`.
+const DEFAULT_LEASE: Duration = Duration::from_secs(6);
 
 /// Timeouts for PostgreSQL connections.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -154,16 +157,27 @@ impl Postgres {
     ///
     /// # Errors
     ///
-    /// [`StoreError::Newer`], [`StoreError::ShardScheme`], [`StoreError::NotAStore`], [`StoreError::Unreachable`].
+    /// [`StoreError::Newer`], [`StoreError::ShardScheme`], [`StoreError::NotAStore`], [`StoreError::Unreachable`],
+    /// [`StoreError::OtherProtocol`].
     pub fn open(dsn: &str, options: PostgresOptions) -> Result<Self, StoreError> {
+        Self::open_with_lease(dsn, options, DEFAULT_LEASE)
+    }
+
+    /// Like [`Self::open`]. A node of another protocol number counts as stopped once it has been silent for `lease`, so
+    /// the call can block for that long.
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::open`].
+    pub fn open_with_lease(dsn: &str, options: PostgresOptions, lease: Duration) -> Result<Self, StoreError> {
         let target =
             Target::parse(dsn, options).map_err(|why| unreachable("connection string", PgError::Refused(why)))?;
         let mut writer = Connection::new(target.clone(), true);
         let mut found = with_wire!(writer, |wire| schema::prepare(wire, target.name()));
-        if matches!(found, Ok(SchemaState::Outdated(_))) {
+        if let Ok(SchemaState::Outdated(version)) = found {
             let mut migration =
                 Connection::new(target.with(PostgresOptions { statement_timeout: MIGRATION_TIMEOUT, ..options }), true);
-            found = with_wire!(migration, |wire| schema::migrate(wire, target.name()));
+            found = with_wire!(migration, |wire| schema::migrate(wire, target.name(), version, lease));
         }
         match found.map_err(|error| unreachable(target.name(), error))? {
             SchemaState::Ready | SchemaState::Outdated(_) | SchemaState::Empty => {}

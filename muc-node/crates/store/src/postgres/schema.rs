@@ -1,14 +1,17 @@
 //! The PostgreSQL schema and its migrations.
 //!
-//! During a rolling upgrade, nodes of two versions share one store, so a schema change takes two releases. The first
-//! *expands* the schema in a compatible way: it adds a table, an index or a column with a default. The second
-//! *contracts* the schema: it removes the parts that the first release stopped using. `meta.schema` is the number of
-//! applied migration steps. `meta.oldest` is the oldest schema version whose nodes can still use the store, and only a
-//! contracting step raises it.
+//! During a rolling update, nodes of two builds with one protocol number share the store, so a step may only add to
+//! the schema. The exception is a migration that raises that number, which waits until no node runs. `meta.schema` is
+//! the number of applied steps. `meta.oldest` is the oldest schema version whose nodes can still use the store: that of
+//! the last step which has raised the number.
+
+use std::time::Duration;
 
 use tokio_postgres::Row;
+use warren_model::cluster::NODE_PROTOCOL;
 
 use super::columns::{columns, scalar};
+use super::predecessors::{self, Heartbeat};
 use super::session::{Call, PgError, Wire};
 use super::write::{begin, end};
 use crate::StoreError;
@@ -77,6 +80,7 @@ const STEPS: &[Step] = &[
     Step::new("add push subscriptions", super::accounts::SUBSCRIPTIONS),
     Step::new("count the daily traffic of links", crate::accounts::fleet::LINK_USAGE),
     Step::new("add batches of read positions, and the nodes' connections", BATCHES_AND_CONNECTIONS),
+    Step::protocol(1, PROTOCOL_1),
 ];
 
 fn latest_schema() -> u32 {
@@ -321,6 +325,13 @@ CREATE TABLE IF NOT EXISTS position_batch (slot int8 PRIMARY KEY, id int8 NOT NU
 CREATE INDEX IF NOT EXISTS position_batch_id ON position_batch (id);
 ALTER TABLE pod ADD COLUMN IF NOT EXISTS connections int8;
 ";
+// A node of another number may have opened the store before the migration. The constraint refuses its join and its
+// heartbeats. `NOT VALID` spares the rows of crashed nodes, which are taken over as usual.
+const PROTOCOL_1: &str = "
+ALTER TABLE pod ADD COLUMN IF NOT EXISTS protocol int8 NOT NULL DEFAULT 0;
+ALTER TABLE pod DROP CONSTRAINT IF EXISTS pod_protocol;
+ALTER TABLE pod ADD CONSTRAINT pod_protocol CHECK (gone OR protocol = 1) NOT VALID;
+";
 const ACCOUNT_REJECTIONS: &str =
     r#"CREATE TABLE IF NOT EXISTS account_rejection (account text COLLATE "C" PRIMARY KEY, since int8 NOT NULL)"#;
 const VCARD: &str = "ALTER TABLE room ADD COLUMN IF NOT EXISTS vcard bytea NOT NULL DEFAULT ''";
@@ -456,12 +467,13 @@ pub async fn encoding_problem(wire: &mut Wire) -> Result<Option<String>, PgError
 /// Creates the current schema in an empty database, as part of the caller's transaction.
 pub async fn create(wire: &mut Wire, name: &str) -> Result<(), PgError> {
     wire.script(META).await?;
-    apply_steps(wire, name).await.map(drop)
+    apply_steps(wire, name, &[]).await.map(drop)
 }
 
 /// The values of `meta.schema` and `meta.oldest` in a new store.
 pub fn new_versions() -> (u32, u32) {
-    (latest_schema(), STEPS.iter().map(|step| step.oldest).max().unwrap_or_default())
+    let oldest = (1..).zip(STEPS).filter(|(_, step)| step.protocol.is_some()).map(|(schema, _)| schema).max();
+    (latest_schema(), oldest.unwrap_or(1))
 }
 
 pub async fn list_tables(wire: &mut Wire) -> Result<Vec<String>, PgError> {
@@ -510,20 +522,28 @@ async fn read_meta(wire: &mut Wire, sql: &'static str) -> Result<Option<Meta>, P
     Ok(Some(Meta { schema: next()?, oldest: next()?, scheme: next()? }))
 }
 
-/// Applies the pending steps, unless another node has just done so, and then checks the store again.
-pub async fn migrate(wire: &mut Wire, name: &str) -> Result<SchemaState, PgError> {
+/// Applies the pending steps to a store at schema `found`, unless another node has just done so, and then checks the
+/// store again. Refuses while nodes of another protocol number run. A node that is silent for `lease` has stopped.
+pub async fn migrate(wire: &mut Wire, name: &str, found: u32, lease: Duration) -> Result<SchemaState, PgError> {
     const DEADLOCK_DETECTED: &str = "40P01";
     const MAX_ATTEMPTS: u32 = 5;
+    let mut stopped = Vec::new();
+    if has_predecessors(found) {
+        stopped = predecessors::watch(wire, found, lease).await?;
+    }
     for attempt in 1..=MAX_ATTEMPTS {
         begin(wire).await?;
-        let result = apply_steps(wire, name).await;
+        let result = apply_steps(wire, name, &stopped).await;
         match end(wire, result).await {
             // The steps lock whole tables, and the running nodes use those in various orders.
             Err(PgError::Refused(why)) if why.contains(DEADLOCK_DETECTED) && attempt < MAX_ATTEMPTS => {
                 tracing::info!(store = name, "repeating the migration after a deadlock with a running node");
             }
             result => {
-                result?.finish();
+                match result? {
+                    Ok(progress) => progress.finish(),
+                    Err(refusal) => return Ok(SchemaState::Refused(refusal)),
+                }
                 break;
             }
         }
@@ -531,25 +551,54 @@ pub async fn migrate(wire: &mut Wire, name: &str) -> Result<SchemaState, PgError
     prepare(wire, name).await
 }
 
-async fn apply_steps(wire: &mut Wire, name: &str) -> Result<Progress, PgError> {
-    // The lock serializes nodes that start at the same time.
+/// Whether nodes of another protocol number can be running on a store at schema `found`.
+fn has_predecessors(found: u32) -> bool {
+    found > 0 && migration::protocol(STEPS, found) != NODE_PROTOCOL
+}
+
+/// Changes nothing if a node of another protocol number is registered whose heartbeat is not among the `stopped` ones.
+async fn apply_steps(
+    wire: &mut Wire,
+    name: &str,
+    stopped: &[Heartbeat],
+) -> Result<Result<Progress, StoreError>, PgError> {
+    // The lock serializes nodes that start at the same time, and keeps others from joining.
     let locked = read_meta(wire, "SELECT schema, oldest, shard_scheme FROM meta WHERE one FOR UPDATE").await?;
     let mut meta = locked.ok_or_else(|| PgError::Corrupt("meta is empty".to_owned()))?;
+    if has_predecessors(meta.schema) {
+        let nodes = predecessors::lock_running(wire, stopped).await?;
+        if !nodes.is_empty() {
+            let found = migration::protocol(STEPS, meta.schema);
+            return Ok(Err(StoreError::OtherProtocol { name: name.to_owned(), found, nodes }));
+        }
+    }
     let mut progress = Progress::new(name, meta.schema);
     for step in migration::pending(STEPS, meta.schema) {
         progress.step(step);
         wire.script(step.sql).await?;
         meta.schema += 1;
-        meta.oldest = meta.oldest.max(step.oldest);
+        if step.protocol.is_some() {
+            meta.oldest = meta.schema;
+        }
     }
     let done = Call::new(
         "UPDATE meta SET schema = $1, oldest = $2",
         [Box::new(i64::from(meta.schema)) as _, Box::new(i64::from(meta.oldest))],
     );
     wire.call(done).await?;
-    Ok(progress)
+    Ok(Ok(progress))
 }
 
 fn text(rows: &[Row]) -> Result<String, PgError> {
     rows.first().map_or_else(|| Ok(String::new()), scalar)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn latest_schema_has_the_protocol_number_of_this_build() {
+        assert_eq!(migration::protocol(STEPS, latest_schema()), NODE_PROTOCOL);
+    }
 }

@@ -67,6 +67,8 @@ const STEPS: &[Step] = &[
     Step::new("add the people of a fleet", PEOPLE),
     Step::new("add push subscriptions", super::accounts::SUBSCRIPTIONS),
     Step::new("count the daily traffic of links", crate::accounts::fleet::LINK_USAGE),
+    // A node refuses any newer schema, and the lock keeps two nodes apart.
+    Step::protocol(1, ""),
 ];
 
 /// Returns the schema version after all `STEPS`.
@@ -396,5 +398,15 @@ pub fn check(conn: &Connection, path: &Path) -> Result<Vec<Shim>, StoreError> {
         Ok(found) if found < OLDEST_RELEASED_SCHEMA => Err(StoreError::Older { path, found, known: latest_schema() }),
         Ok(found) => Ok(migration::shims(STEPS, found)),
         Err(why) => Err(StoreError::Unreadable { path, why }),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn latest_schema_has_the_protocol_number_of_this_build() {
+        assert_eq!(migration::protocol(STEPS, latest_schema()), warren_model::cluster::NODE_PROTOCOL);
     }
 }

@@ -179,6 +179,36 @@ fn forget_deletes_forwarded_stanza_numbers_in_portions() {
 }
 
 #[test]
+fn store_is_migrated_to_another_protocol_only_after_its_nodes_have_stopped() {
+    const LEASE: Duration = Duration::from_secs(2);
+    const JOIN: &str = "INSERT INTO pod (incarnation, name, address, beat, gone) VALUES";
+    const HEARTBEAT: &str = "UPDATE pod SET beat = beat + 1";
+    let (dsn, name) = database();
+    drop(open(&dsn).unwrap());
+    let versions = sql(&name, "SELECT schema, oldest FROM meta");
+    sql(&name, "ALTER TABLE pod DROP COLUMN protocol; UPDATE meta SET schema = 38, oldest = 1");
+    sql(&name, &format!("{JOIN} ('{}', 'earlier', 'here', 0, false)", Incarnation(7)));
+    let error = thread::scope(|scope| {
+        let opening = scope.spawn(|| Postgres::open_with_lease(&dsn, options(), Duration::from_mins(1)));
+        while !opening.is_finished() {
+            sql(&name, HEARTBEAT);
+        }
+        opening.join().unwrap().expect_err("a node is running")
+    });
+    assert!(matches!(&error, StoreError::OtherProtocol { found: 0, nodes, .. } if *nodes == ["earlier"]), "{error}");
+    assert_eq!(sql(&name, "SELECT schema, oldest FROM meta"), "38|1");
+
+    // The node has crashed, or is frozen.
+    Postgres::open_with_lease(&dsn, options(), LEASE).unwrap();
+    assert_eq!(sql(&name, "SELECT schema, oldest FROM meta"), versions);
+    assert_eq!(sql(&name, "SELECT oldest > 38 FROM meta"), "t");
+    for statement in [HEARTBEAT.to_owned(), format!("{JOIN} ('{}', 'late', 'here', 0, false)", Incarnation(8))] {
+        let error = Server::shared().sql(&name, &statement).expect_err("the node has no protocol number");
+        assert!(format!("{error:#}").contains("pod_protocol"), "{error:#}");
+    }
+}
+
+#[test]
 fn migration_is_repeated_after_a_deadlock_with_a_running_node() {
     // Takes two of the migration's locks in the opposite order. The long timeout makes the server abort the migration.
     const WRITE: &str = "DO $$ BEGIN
@@ -211,6 +241,7 @@ fn migration_keys_forwarded_stanza_numbers_by_room_while_nodes_run() {
     let mut old = open(&dsn).unwrap();
     let lane = old.take_over(Incarnation(1), NOW).unwrap().lane;
     old.commit(lane, &[work(1, vec![Row::Room(room(1, "r@rooms.example"))])]).unwrap();
+    let versions = sql(&name, "SELECT schema, oldest FROM meta");
     sql(
         &name,
         "DROP TABLE routed; UPDATE meta SET schema = 1; CREATE TABLE routed (shard int8 NOT NULL, \
@@ -220,7 +251,7 @@ fn migration_keys_forwarded_stanza_numbers_by_room_while_nodes_run() {
     let mut cluster = old.cluster(options());
     assert!(!cluster.forget(Incarnation(7)).unwrap());
     let mut new = open(&dsn).unwrap();
-    assert_eq!(sql(&name, "SELECT schema, oldest FROM meta"), "38|1");
+    assert_eq!(sql(&name, "SELECT schema, oldest FROM meta"), versions);
     assert!(!cluster.forget(Incarnation(7)).unwrap(), "the old connection works after the migration");
     old.commit(lane, &[work(1, vec![Row::Log(message(1))])]).unwrap();
     let mut routed = work(1, vec![]);
