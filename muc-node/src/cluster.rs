@@ -17,7 +17,7 @@ use warren_mesh::Input as MemberInput;
 use warren_mesh::grpc::proto::{self, frame::What};
 use warren_mesh::grpc::{Event, Events, Outbox, Peers};
 use warren_model::{ClusterView, Incarnation};
-use warren_node::{Frame, Input};
+use warren_node::{Frame, Input, Outcome};
 
 use self::member::{Handle, LeaseStatus, MemberEvent};
 use self::mesh::linger::Linger;
@@ -210,6 +210,14 @@ impl Cluster {
     }
 
     fn decode(&mut self, node: Incarnation, frame: proto::Frame) -> Option<Frame> {
+        // During a rolling update, a newer node can forward the operator's call to this one.
+        if let Some(What::Call(proto::Call { call, change: Some(change) })) = &frame.what
+            && let Some(proto::change::What::Apply(object)) = &change.what
+            && let Some(refusal) = wire::refuse_unknown_field(object)
+        {
+            self.queue_frame(node, &Frame::CallResult { call: *call, outcome: Outcome::Refused(refusal) });
+            return None;
+        }
         let stanza = if let Some(What::Stanza(stanza)) = &frame.what { Some(stanza.n) } else { None };
         match (wire::decode(frame), stanza) {
             (Ok(frame), _) => return Some(frame),

@@ -65,6 +65,8 @@ pub mod names {
         AWAITING_NODES = "AwaitingNodes";
         /// A pod is running, but cannot reach its database.
         AWAITING_DATABASE = "AwaitingDatabase";
+        /// The pods have another protocol number than the operator, which therefore sends them nothing.
+        PROTOCOL_MISMATCH = "ProtocolMismatch";
         /// The pods have not acknowledged the object yet.
         AWAITING_ACK = "AwaitingAck";
         /// The pods rejected the object.

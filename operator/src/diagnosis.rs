@@ -38,8 +38,7 @@ pub fn diagnose<P: Borrow<Pod>>(deployment: Option<&Deployment>, pods: &[P]) -> 
     pods.retain(|pod| pod.metadata.deletion_timestamp.is_none());
     pods.sort_by_key(|pod| std::cmp::Reverse((pod.metadata.creation_timestamp.clone(), pod.name_any())));
     let deadline_exceeded = conditions.iter().any(|c| c.reason.as_deref() == Some("ProgressDeadlineExceeded"));
-    let message = "the new pods are running but not ready; check their logs. If they are incompatible with the pods of an \
-        earlier version, set replicas to 0 and restore it after all pods have terminated";
+    let message = "the new pods are running but not ready; check their logs";
     pods.into_iter()
         .find_map(diagnose_pod)
         .or(deadline_exceeded.then(|| PodFailure { reason: n::PODS_NOT_READY, message: message.to_owned() }))

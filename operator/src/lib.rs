@@ -38,6 +38,7 @@ pub mod nodes;
 pub mod planner;
 pub mod plugin;
 pub mod pods;
+mod protocol_change;
 pub mod queue;
 mod removal;
 pub mod report;

@@ -6,7 +6,7 @@ pub mod readiness;
 mod state;
 mod watch;
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ pub enum PodEvent {
     Unreachable(ServiceKey),
     /// The service's rooms may have become available or unavailable. This is sent after the service connects to the
     /// XMPP server. It is also sent after the pods have been unreachable, or disconnected from the XMPP server, for
-    /// [`UNHOSTED_AFTER`].
+    /// [`UNHOSTED_AFTER`], and when they turn out to have another protocol number.
     HostingChanged(ServiceKey),
     /// A problem that the service's nodes report has started, changed or ended.
     ProblemsChanged(ServiceKey),
@@ -64,6 +64,8 @@ pub enum PodEvent {
 struct Connection {
     security: Option<Security>,
     endpoints: BTreeSet<Endpoint>,
+    /// The pods that have another protocol number, which they reported at the last attempt to connect.
+    other_protocols: BTreeMap<Endpoint, u32>,
     /// The pod that is connected or being tried.
     current: Option<Endpoint>,
     /// The client for `current`. Set only after that pod has reported all of its objects (the initial sync).
@@ -92,6 +94,7 @@ impl Default for Connection {
         Self {
             security: None,
             endpoints: BTreeSet::new(),
+            other_protocols: BTreeMap::new(),
             current: None,
             client: None,
             incarnation: 0,
@@ -154,6 +157,7 @@ impl Pods {
                 connection.security = Some(security);
             }
             if connection.endpoints != endpoints {
+                connection.other_protocols.retain(|endpoint, _| endpoints.contains(endpoint));
                 connection.endpoints = endpoints;
                 if connection.current.as_ref().is_some_and(|current| !connection.endpoints.contains(current)) {
                     connection.deselect();
@@ -253,6 +257,11 @@ impl Connection {
     fn deselect(&mut self) {
         self.current = None;
         self.client = None;
+    }
+
+    /// The protocol number of the service's pods, if that is why none is connected.
+    fn other_protocol(&self) -> Option<u32> {
+        if self.client.is_some() { None } else { self.other_protocols.values().copied().next() }
     }
 
     /// Starts or resets the outage timer, depending on whether a pod is connected.

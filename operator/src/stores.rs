@@ -148,6 +148,14 @@ impl Watches {
 }
 
 impl Stores {
+    /// Returns the pods of the MucService `service`.
+    pub fn pods_of(&self, service: &ObjectName) -> Vec<Arc<Pod>> {
+        let key = Some((service.namespace.clone(), service.name.clone()));
+        let mut pods = self.pods.state();
+        pods.retain(|pod| owning_service(&**pod) == key);
+        pods
+    }
+
     /// Returns the names of all cached MucServices, FederationPeers and FederatedRooms.
     pub fn object_names(&self) -> impl Iterator<Item = ObjectName> {
         let services = self.services.state().into_iter().map(|o| object_name(ObjectKind::MucService, o.meta()));

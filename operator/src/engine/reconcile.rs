@@ -24,7 +24,7 @@ use crate::queue::{Job, Queue};
 use crate::removal;
 use crate::report::{CurrentStatus, Kind, Observed, cached_status, now, report};
 use crate::rollout::Rollout;
-use crate::stores::{self, Parsed};
+use crate::stores::Parsed;
 use crate::unlisted_peers::find_unlisted_peers;
 use crate::validate::Refusal;
 use crate::{unapplied, webhooks};
@@ -173,9 +173,7 @@ fn refused_for(item: Arc<Item>, refusal: Option<Refusal>) -> Arc<Item> {
 /// Diagnoses why a service's pods do not run, if the operator manages them.
 async fn pod_failure(ctx: &Context, item: &Item) -> Option<PodFailure> {
     let Details::Service { selector: Some(_), .. } = &item.details else { return None };
-    let key = (item.name.namespace.clone(), item.name.name.clone());
-    let mut pods = ctx.stores.pods.state();
-    pods.retain(|pod| stores::owning_service(&**pod).as_ref() == Some(&key));
+    let pods = ctx.stores.pods_of(&item.name);
     // First check whether a pod is waiting for its database. That cause takes precedence over what `diagnose` would
     // report, such as an earlier container exit or an exceeded progress deadline.
     if let Some(address) = readiness::newest_unready(pods.iter().map(Arc::as_ref)) {
@@ -184,7 +182,10 @@ async fn pod_failure(ctx: &Context, item: &Item) -> Option<PodFailure> {
             return Some(failure);
         }
     }
-    diagnose(ctx.stores.deployments.get(&ObjectRef::new(&key.1).within(&key.0)).as_deref(), &pods)
+    diagnose(
+        ctx.stores.deployments.get(&ObjectRef::new(&item.name.name).within(&item.name.namespace)).as_deref(),
+        &pods,
+    )
 }
 
 async fn report_outcome(ctx: &Context, outcome: &Outcome) -> Result<(), WriteError> {

@@ -1,4 +1,5 @@
-//! Finds out whether a running pod is unready because it waits for its database.
+//! Finds out whether a running pod is unready because it waits for its database, or for pods of another protocol
+//! number to stop.
 //!
 //! Such a pod does not accept the operator's control connection yet, and Kubernetes does not record the body of a
 //! failed probe. The operator therefore requests `/ready` itself.
@@ -19,6 +20,8 @@ use crate::workload::ADMIN_PORT;
 /// The prefix of the line in the `/ready` response that shows that the node is waiting for its database. The rest of
 /// the line is the cause.
 const WAITING_PREFIX: &str = "store: waiting for the database: ";
+/// The prefix of the line that shows that nodes of another protocol number serve the store.
+const OTHER_PROTOCOL_PREFIX: &str = "store: waiting for nodes of another protocol: ";
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 const MAX_RESPONSE_BYTES: u64 = 8 << 10;
 
@@ -35,8 +38,8 @@ pub fn newest_unready<'a>(pods: impl IntoIterator<Item = &'a Pod>) -> Option<Soc
     unready.max().map(|(_, address)| address)
 }
 
-/// Returns a failure if the node whose admin listener is at `address` reports that it waits for its database.
-pub async fn database_wait(address: SocketAddr) -> Option<PodFailure> {
+/// Returns the response to `/ready` from the admin listener at `address`.
+async fn request(address: SocketAddr) -> Option<String> {
     let exchange = async {
         let mut socket = TcpStream::connect(address).await?;
         // With HTTP/1.0, the body is never chunked and ends with the connection.
@@ -44,7 +47,17 @@ pub async fn database_wait(address: SocketAddr) -> Option<PodFailure> {
         let mut response = String::new();
         socket.take(MAX_RESPONSE_BYTES).read_to_string(&mut response).await.map(|_| response)
     };
-    let response = timeout(REQUEST_TIMEOUT, exchange).await.ok()?.ok()?;
+    timeout(REQUEST_TIMEOUT, exchange).await.ok()?.ok()
+}
+
+/// Whether the node at `address` reports that it waits for nodes of another protocol number to stop.
+pub async fn awaits_other_protocol(address: SocketAddr) -> bool {
+    request(address).await.is_some_and(|response| response.lines().any(|line| line.starts_with(OTHER_PROTOCOL_PREFIX)))
+}
+
+/// Returns a failure if the node at `address` reports that it waits for its database.
+pub async fn database_wait(address: SocketAddr) -> Option<PodFailure> {
+    let response = request(address).await?;
     let cause = response.lines().find_map(|line| line.strip_prefix(WAITING_PREFIX))?;
     let remedy = "start the database, or correct its address in the Secret of spec.store.postgres.dsnSecretRef";
     let message = sanitise_message(&format!("a pod is waiting for the database; {remedy}: {cause}"));

@@ -37,6 +37,8 @@ pub struct Connectivity {
     pub disconnected_for: Duration,
     /// The error of the last connection attempt, or an empty string.
     pub last_error: String,
+    /// The pods' protocol number, if it differs from the operator's. The other fields are then unknown.
+    pub other_protocol: Option<u32>,
 }
 
 impl Pods {
@@ -123,6 +125,7 @@ impl Pods {
             connected: connection.xmpp_down_since.is_none(),
             disconnected_for,
             last_error: last_error.unwrap_or_default(),
+            other_protocol: connection.other_protocol(),
         }
     }
 

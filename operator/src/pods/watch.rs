@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use warren_control::CallError;
 use warren_control::grpc::tls::ClientSide;
 use warren_control::grpc::{Client, NodeReport};
+use warren_model::cluster::NODE_PROTOCOL;
 use warren_model::{ObjectKind, ObjectName};
 
 use super::endpoint::{Endpoint, choose, resolve};
@@ -31,6 +32,8 @@ const INITIAL_REPORT_TIMEOUT: Duration = Duration::from_secs(10);
 enum WatchError {
     /// The connection failed before the pod had reported all of its objects (the initial sync).
     Failed(String),
+    /// The pod has this protocol number, so it could misread any call.
+    OtherProtocol(u32),
     /// The stream failed after the initial sync.
     Interrupted(CallError),
     /// The pod was removed from the endpoints, or a call to it timed out.
@@ -74,7 +77,9 @@ impl Pods {
                 result = self.watch_reports(&service, &endpoint, &security) => result,
                 () = self.wait_until_deselected(&service, &endpoint, &wake) => Err(WatchError::Deselected),
             };
+            let other_protocol = if let Err(WatchError::OtherProtocol(number)) = result { Some(number) } else { None };
             match result {
+                Err(WatchError::OtherProtocol(_)) => drop(tried.insert(endpoint.clone())),
                 Err(WatchError::Failed(why)) => {
                     tracing::debug!(?service, ?endpoint, why, "cannot connect to a pod");
                     tried.insert(endpoint.clone());
@@ -89,13 +94,19 @@ impl Pods {
                     backoff = RECONNECT_BACKOFF.0;
                 }
             }
-            last = Some(endpoint);
             if let Some(connection) =
                 self.lock().get_mut(&service).filter(|connection| Arc::ptr_eq(&connection.wake, &wake))
             {
                 connection.deselect();
                 connection.update_outage_timer();
+                let before = connection.other_protocol();
+                connection.other_protocols.remove(&endpoint);
+                connection.other_protocols.extend(other_protocol.map(|number| (endpoint.clone(), number)));
+                if connection.other_protocol() != before {
+                    let _ = self.events.send(PodEvent::HostingChanged(service.clone()));
+                }
             }
+            last = Some(endpoint);
         }
     }
 
@@ -143,6 +154,9 @@ impl Pods {
             let report = next.map_err(|failed| {
                 if complete { WatchError::Interrupted(failed) } else { WatchError::Failed(failed.to_string()) }
             })?;
+            if report.protocol != NODE_PROTOCOL {
+                return Err(WatchError::OtherProtocol(report.protocol));
+            }
             let completes_sync = report.complete && !complete;
             if !complete {
                 initial_objects.extend(report.objects.iter().map(|o| o.name.clone()));
@@ -196,6 +210,7 @@ impl Pods {
             connection.incarnation = report.incarnation;
         }
         connection.client = Some(client.clone());
+        connection.other_protocols.clear();
         tracing::info!(?service, ?endpoint, pod = report.node, "connected to a pod");
         connection.update_outage_timer();
         let _ = self.events.send(PodEvent::Connected(service.clone()));

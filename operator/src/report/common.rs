@@ -1,6 +1,7 @@
 //! The conditions and messages that MucServices, FederationPeers and FederatedRooms share.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
+use warren_model::cluster::NODE_PROTOCOL;
 use warren_model::{Body, ServiceConfig};
 
 use super::Observed;
@@ -21,8 +22,9 @@ pub(super) fn set_common_conditions(observed: &Observed<'_>, conditions: &mut Ve
     let was_programmed = is_true(conditions, n::PROGRAMMED, generation);
     let programmed = match &observed.programmed {
         Programmed::Yes => Some((ConditionStatus::True, n::PROGRAMMED, String::new())),
-        // Leave the condition `True`: the pods' database still has the object while the pods are unreachable.
-        Programmed::NoNodes if was_programmed => None,
+        // Leave the condition `True`: the pods' database still has the object while the pods are unreachable. Pods
+        // with another protocol number are different, because they go on serving without any change of a Secret.
+        Programmed::NoNodes if was_programmed && observed.connectivity.other_protocol.is_none() => None,
         Programmed::NoNodes => {
             let (reason, message) = explain_unreachable(observed);
             Some((ConditionStatus::False, reason, message))
@@ -64,6 +66,13 @@ pub(super) fn set_common_conditions(observed: &Observed<'_>, conditions: &mut Ve
 
 /// Returns the reason and the message for a condition when no pod is reachable.
 pub(super) fn explain_unreachable(observed: &Observed<'_>) -> (&'static str, String) {
+    if let Some(number) = observed.connectivity.other_protocol {
+        let message = format!(
+            "the nodes have protocol {number} and the operator has {NODE_PROTOCOL}, so they get no changes; finish the \
+             upgrade, and check that the MucService's spec.image pins no other release"
+        );
+        return (n::PROTOCOL_MISMATCH, message);
+    }
     match &observed.pod_failure {
         Some(failure) => (failure.reason, failure.message.clone()),
         None if is_scaled_to_zero(observed.item) => {

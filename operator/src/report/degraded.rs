@@ -31,7 +31,8 @@ pub(super) fn service_problems(observed: &Observed<'_>, old: &MucServiceStatus) 
     };
     let mut problems = Vec::new();
     if let Some(failure) = &observed.pod_failure {
-        let is_serving = observed.view.reachable && observed.connectivity.connected;
+        let is_serving = observed.view.reachable && observed.connectivity.connected
+            || observed.connectivity.other_protocol.is_some();
         let severity = if is_serving { ProblemSeverity::Warning } else { ProblemSeverity::Error };
         problems.push(problem(failure.reason, severity, PODS, &failure.message));
     }

@@ -78,6 +78,7 @@ fn is_fault(reason: &str) -> bool {
         n::POD_CONFIG_INVALID,
         n::ROLLING_OUT,
         n::AWAITING_TURN,
+        n::PROTOCOL_MISMATCH,
         n::PAUSED_BY_ANNOTATION,
     ];
     !(n::STARTUP_REASONS.contains(&reason) || missing.contains(&reason) || pending.contains(&reason))

@@ -53,6 +53,7 @@ impl Kind for FederatedRoom {
             }
         } else if get(conditions, n::HOSTED).is_some()
             && !observed.view.reachable
+            && observed.connectivity.other_protocol.is_none()
             && observed.view.unreachable_for >= UNHOSTED_AFTER
         {
             let message = "no pod has responded for a minute";

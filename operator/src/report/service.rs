@@ -62,6 +62,9 @@ impl Kind for MucService {
                 generation,
                 now,
             );
+        } else if observed.connectivity.other_protocol.is_some() {
+            let (reason, message) = explain_unreachable(observed);
+            set(conditions, n::AVAILABLE, (ConditionStatus::Unknown, reason, &message), generation, now);
         } else if observed.view.unreachable_for >= UNAVAILABLE_AFTER || get(conditions, n::AVAILABLE).is_none() {
             let (reason, message) = explain_unreachable(observed);
             set(conditions, n::AVAILABLE, (ConditionStatus::False, reason, &message), generation, now);

@@ -234,8 +234,12 @@ fn room_is_not_ready_without_an_xmpp_connection() {
     let item = room(false);
     let mut outage = observe(&item, None, 0);
     let error = "xmpp:5347: not-authorized: the secret of component rooms.lit was refused by the server";
-    outage.connectivity =
-        Connectivity { connected: false, disconnected_for: Duration::from_secs(1), last_error: error.to_owned() };
+    outage.connectivity = Connectivity {
+        connected: false,
+        disconnected_for: Duration::from_secs(1),
+        last_error: error.to_owned(),
+        other_protocol: None,
+    };
     let new = FederatedRoom::compute_status(&outage, &FederatedRoomStatus::default());
     assert_eq!(status_and_reason(&new, n::READY), pair("False", n::NOT_CONNECTED));
     let message = &get(&new.conditions, n::READY).unwrap().message;

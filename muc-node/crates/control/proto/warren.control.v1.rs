@@ -27,7 +27,7 @@ pub struct Object {
     pub uid: ::prost::alloc::string::String,
     #[prost(message, optional, tag = "3")]
     pub version: ::core::option::Option<Version>,
-    /// The configuration as JSON, with secrets resolved. Readers ignore unknown fields.
+    /// The configuration as JSON, with secrets resolved. Apply refuses a field that the node does not know.
     #[prost(bytes = "vec", tag = "4")]
     pub body: ::prost::alloc::vec::Vec<u8>,
 }
@@ -172,6 +172,9 @@ pub struct Report {
     /// Set on a report by which every object has been reported at least once.
     #[prost(bool, tag = "5")]
     pub complete: bool,
+    /// The node's protocol number.
+    #[prost(uint32, tag = "6")]
+    pub protocol: u32,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ObjectReport {

@@ -19,6 +19,8 @@ use warren_model::{Epoch, Incarnation, Shard};
 use warren_node::{Entry, Frame};
 use warren_xmpp::{Content, Head, Kind, Stanza, StanzaType};
 
+pub(crate) use self::objects::refuse_unknown_field;
+
 fn missing(field: &str) -> Malformed {
     Malformed(format!("{field} is missing"))
 }

@@ -43,6 +43,8 @@ pub struct NodeReport {
     pub removed: Vec<ObjectName>,
     /// Whether the stream has now reported every object at least once.
     pub complete: bool,
+    /// The node's [protocol number](warren_model::cluster::NODE_PROTOCOL).
+    pub protocol: u32,
 }
 
 impl From<Status> for CallError {
@@ -157,6 +159,7 @@ fn decode_report(report: proto::Report) -> Result<NodeReport, CallError> {
         objects: report.objects.into_iter().map(ObjectReport::try_from).collect::<Result<_, _>>()?,
         removed: report.removed.into_iter().map(ObjectName::try_from).collect::<Result<_, _>>()?,
         complete: report.complete,
+        protocol: report.protocol,
     })
 }
 

@@ -3,10 +3,12 @@
 mod client;
 mod convert;
 mod server;
+mod unknown_field;
 
 pub use client::{Client, NodeReport};
 pub use convert::Malformed;
 pub use server::{Handler, Page, serve};
+pub use unknown_field::refuse_unknown_field;
 pub use warren_tls as tls;
 
 /// The generated types.

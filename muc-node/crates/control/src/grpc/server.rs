@@ -13,11 +13,12 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
+use warren_model::cluster::NODE_PROTOCOL;
 use warren_model::{Object, ObjectName};
 
 use super::convert::{Malformed, entry, into_chunks};
 use super::proto::control_server::{Control, ControlServer};
-use super::{MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES, proto, tls};
+use super::{MAX_REQUEST_BYTES, MAX_RESPONSE_BYTES, proto, refuse_unknown_field, tls};
 use crate::{ApplyOutcome, CallError, ObjectReport, RoomDeletion};
 
 /// How often a watch scans all objects for changes.
@@ -49,6 +50,10 @@ pub trait Handler: Send + Sync + 'static {
     ) -> impl Future<Output = Result<bool, CallError>> + Send;
     /// Returns up to `max` objects that sort after `after`.
     fn page(&self, after: Option<ObjectName>, max: usize) -> impl Future<Output = Result<Page, CallError>> + Send;
+    /// Returns the protocol number that the reports state.
+    fn protocol(&self) -> u32 {
+        NODE_PROTOCOL
+    }
     /// Returns the other gRPC services that share the listener.
     fn routes(&self) -> Routes {
         Routes::default()
@@ -116,7 +121,10 @@ impl From<CallError> for Status {
 impl<H: Handler> Control for Adapter<H> {
     async fn apply(&self, request: Request<proto::ApplyRequest>) -> Result<Response<proto::ApplyResponse>, Status> {
         let object = request.into_inner().object.ok_or_else(|| Malformed("object is missing".to_owned()))?;
-        let outcome = self.handler.apply(Object::try_from(object)?).await?;
+        let outcome = match refuse_unknown_field(&object.body) {
+            Some(refusal) => ApplyOutcome::Refused(refusal),
+            None => self.handler.apply(Object::try_from(object)?).await?,
+        };
         Ok(Response::new(outcome.into()))
     }
 
@@ -161,8 +169,12 @@ impl<H: Handler> Control for Adapter<H> {
         let (out, responses) = mpsc::channel(2);
         let handler = self.handler.clone();
         let mut ending = self.ending.clone();
-        let empty =
-            proto::Report { node: self.node.clone(), incarnation: self.incarnation, ..proto::Report::default() };
+        let empty = proto::Report {
+            node: self.node.clone(),
+            incarnation: self.incarnation,
+            protocol: handler.protocol(),
+            ..proto::Report::default()
+        };
         tokio::spawn(async move {
             let watching = watch(&*handler, &out, &empty);
             let ended = async { drop(ending.wait_for(|ended| *ended).await) };

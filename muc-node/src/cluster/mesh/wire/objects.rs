@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use prost::Message;
 use warren_control::grpc::proto as control;
-use warren_control::{ApplyOutcome, Change, ObjectReport, RoomDeletion};
+use warren_control::{ApplyOutcome, Change, ObjectReport, Refusal, RoomDeletion};
 use warren_mesh::grpc::proto::{self, answered::Outcome as WireOutcome, change::What};
 use warren_model::ids::SHARDS;
 use warren_model::{Object, ObjectName};
@@ -44,6 +44,11 @@ pub(super) fn change(message: proto::Change) -> Result<Change, Malformed> {
             Ok(Change::Remove { name: ObjectName::try_from(name.ok_or_else(|| missing("name"))?)?, uid, deletion })
         }
     }
+}
+
+/// Returns a refusal if the encoded `object` has a field that this build does not know.
+pub(crate) fn refuse_unknown_field(object: &[u8]) -> Option<Refusal> {
+    warren_control::grpc::refuse_unknown_field(&control::Object::decode(object).ok()?.body)
 }
 
 pub(super) fn answered_message(call: u64, outcome: &Outcome) -> proto::Answered {

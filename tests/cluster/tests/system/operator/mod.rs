@@ -9,6 +9,7 @@ mod gateway;
 mod labels;
 mod losses;
 mod mesh;
+mod protocol;
 mod restarts;
 mod roles;
 mod rooms;
