@@ -7,7 +7,6 @@ metadata:
 spec:
   domain: rooms.example.org          # rooms are localpart@rooms.example.org
   homeDomains: [example.org]         # local users are user@example.org
-  archive: {maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}   # each room keeps a year of messages
   transport:
     component:                       # Prosody: Component "rooms.example.org", component_secret = "…"
       host: 127.0.0.1

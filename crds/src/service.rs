@@ -365,8 +365,8 @@ pub struct ContactsSpec {
     pub support: Vec<String>,
 }
 
-/// Archive access and retention. Each field is taken from the room, else from its service, else from the default. If
-/// all three limits are 0, all messages are retained.
+/// Archive access and retention. Each field is taken from the room, else from its service, else from the default. By
+/// default, all messages are retained.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct ArchiveSpec {
@@ -377,12 +377,12 @@ pub struct ArchiveSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_age: Option<DurationText>,
     /// The number of messages retained for each room. Older messages are deleted. 1 to 100000000, or 0 for no limit.
-    /// Default 10000.
+    /// Default 0.
     #[schemars(range(min = 0, max = 100_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub max_messages: Option<i32>,
     /// The approximate size of each room in the store beyond which the oldest messages are deleted, in bytes or as a
-    /// quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 33554432 (32Mi).
+    /// quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 0.
     #[schemars(range(min = 0, max = 2_000_000_000), transform = units::bytes_schema)]
     #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
     pub max_bytes: Option<i32>,

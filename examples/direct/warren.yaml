@@ -7,7 +7,6 @@ metadata:
 spec:
   domain: rooms.example.org          # rooms are localpart@rooms.example.org
   homeDomains: [example.org]
-  archive: {maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}   # each room keeps a year of messages
   clients:
     domain: example.org              # accounts are user@example.org
     listAccounts: true               # users pick the people to invite from a list

@@ -9,7 +9,6 @@ clients:
   publicUrl: http://localhost:5290
 service:
   displayName: Head office
-  archive: {maxAge: 365d, maxMessages: 0, maxBytes: 100Mi}
   files: {enabled: true, guestUploads: true}
   clients: {guests: Open, adminGroup: admins, listAccounts: true}
 lobby: {enabled: false}                   # the only room is that of room.yaml

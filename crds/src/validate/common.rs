@@ -45,29 +45,21 @@ pub(super) const RETENTION_RANGE_BYTES: RangeInclusive<i32> = 100_000..=2_000_00
 ///
 /// Only the first section is validated here. The others belong to objects that are validated separately.
 pub(super) fn retention(archives: &[Option<&ArchiveSpec>], finding: &mut Findings) -> Retention {
-    let default = Retention::default();
     if let Some(own) = archives.first().copied().flatten() {
         check_archive(own, finding);
     }
     let all = || archives.iter().flatten();
+    let max_age = all().find_map(|archive| archive.max_age.as_ref());
+    let max_messages = all().find_map(|archive| archive.max_messages);
+    let max_bytes = all().find_map(|archive| archive.max_bytes);
     Retention {
-        max_age: match all().find_map(|archive| archive.max_age.as_ref()) {
-            Some(age) => age.parse().filter(|age| !age.is_zero()),
-            None => default.max_age,
-        },
-        max_messages: match all().find_map(|archive| archive.max_messages) {
-            Some(max) => u32::try_from(max).ok().filter(|max| *max > 0),
-            None => default.max_messages,
-        },
-        max_bytes: match all().find_map(|archive| archive.max_bytes) {
-            Some(max) => u64::try_from(max).ok().filter(|max| *max > 0),
-            None => default.max_bytes,
-        },
+        max_age: max_age.and_then(DurationText::parse).filter(|age| !age.is_zero()),
+        max_messages: max_messages.and_then(|max| u32::try_from(max).ok()).filter(|max| *max > 0),
+        max_bytes: max_bytes.and_then(|max| u64::try_from(max).ok()).filter(|max| *max > 0),
     }
 }
 
-/// Records which archive settings are omitted from all of `archives`. For those settings, the node later uses the
-/// defaults of the Warren release that created its database.
+/// Records which archive settings are omitted from all of `archives`.
 pub(super) fn unset(archives: &[Option<&ArchiveSpec>]) -> warren_model::Unset {
     let all = || archives.iter().flatten();
     warren_model::Unset {

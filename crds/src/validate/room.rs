@@ -83,7 +83,7 @@ pub(super) fn check(
         history: history(settings.history.as_ref(), &retention, finding),
         retention,
         archive_disabled: archives.iter().flatten().find_map(|archive| archive.enabled) == Some(false),
-        unset: unset_fields(spec, unset(&archives)),
+        unset: unset_fields(spec, &archives),
         resource: None,
         affiliations: affiliations(entries, &domains, finding),
         affiliations_authoritative: policy == AffiliationPolicy::Authoritative,
@@ -98,11 +98,11 @@ pub(super) fn check(
 }
 
 /// Records which fields the manifest omits. An omitted field gets its default, which may open an existing room to more
-/// users. The node uses this record to refuse such a change. `archive` is the record for the archive fields, and this
-/// function adds the other fields.
-fn unset_fields(spec: &crate::room::FederatedRoomSpec, archive: warren_model::Unset) -> warren_model::Unset {
+/// users. The node uses this record to refuse such a change. `archives` are those of the room, its tenant and its service.
+fn unset_fields(spec: &crate::room::FederatedRoomSpec, archives: &[Option<&ArchiveSpec>; 3]) -> warren_model::Unset {
     let config = spec.config.clone().unwrap_or_default();
     let history = config.history.unwrap_or_default();
+    let has_limit = |it: &ArchiveSpec| it.max_age.is_some() || it.max_messages.is_some() || it.max_bytes.is_some();
     warren_model::Unset {
         recorded: true,
         members_only: config.members_only.is_none(),
@@ -113,7 +113,9 @@ fn unset_fields(spec: &crate::room::FederatedRoomSpec, archive: warren_model::Un
         history_max_age: history.max_age.is_none(),
         affiliations: spec.affiliations.is_none(),
         federation: spec.federation.is_none(),
-        ..archive
+        remote_members: spec.federation.as_ref().is_none_or(|federation| federation.remote_members.is_none()),
+        own_retention: Some(!archives[..2].iter().flatten().copied().any(has_limit)),
+        ..unset(archives)
     }
 }
 

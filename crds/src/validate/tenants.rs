@@ -1,7 +1,6 @@
 //! Checks of `allowedRooms`, and of a room against the permissions of its namespace.
 
 use jid::NodePart;
-use warren_model::Retention;
 use warren_model::tenancy::{AddressClaim, NamePattern, Tenant, Tenants, Usage, Violation};
 
 use super::common::{RETENTION_RANGE_BYTES, localpart};
@@ -50,7 +49,7 @@ fn resolve(spec: &TenantSpec, service: &MucService) -> Tenant {
         all_sites: spec.all_sites == Some(true),
         equal_sites: spec.equal_sites == Some(true),
         bookmark_for_everybody: spec.bookmark_for_everybody == Some(true),
-        max_archive_bytes: archive_limit.or(Retention::default().max_bytes).unwrap_or(u64::MAX),
+        max_archive_bytes: archive_limit.unwrap_or(u64::MAX),
     }
 }
 

@@ -11,8 +11,8 @@ use std::time::Duration;
 use k8s_openapi::api::core::v1::Secret;
 use serde_json::{Value, json};
 use warren_model::{
-    AuthMethod, Body, Defaults, Endpoint, FlavourHint, History, OutagePolicy, PeerLimits, PeerRooms, PeerStreams,
-    PeerTimers, RemoteKick, RemoteModeration, RemotePolicy, Retention, ServiceLimits, ServiceTimers, Unset, Vouch,
+    AuthMethod, Endpoint, FlavourHint, History, OutagePolicy, PeerLimits, PeerRooms, PeerStreams, PeerTimers,
+    RemoteKick, RemoteModeration, RemotePolicy, Retention, ServiceLimits, ServiceTimers, Unset, Vouch,
 };
 
 use super::*;
@@ -64,41 +64,6 @@ fn defaults_are_those_of_the_model() {
         Unset { archive_enabled: true, max_messages: true, max_bytes: true, room_creation: false, .. }
     ));
     assert_eq!(validated.rooms[0].body.config, RoomConfig { unset, ..RoomConfig::default() });
-}
-
-#[test]
-fn recorded_defaults_apply_only_to_fields_that_no_manifest_sets() {
-    let filled = |declared: &Declared| {
-        let mut bodies: Vec<_> = crate::build(&validate(declared)).into_iter().map(|object| object.body).collect();
-        for body in &mut bodies {
-            Defaults::LEGACY.fill(body);
-        }
-        let [Body::Service(service), Body::Peer(peer), Body::Room { config, .. }] = &bodies[..] else {
-            panic!("{bodies:?}")
-        };
-        assert_eq!(config.federation.as_ref().unwrap().remote[&peer.domain].moderation, peer.remote.moderation);
-        assert_eq!(service.archive_disabled, config.archive_disabled);
-        Defaults {
-            archive_enabled: !config.archive_disabled,
-            max_messages: config.retention.max_messages,
-            max_bytes: config.retention.max_bytes,
-            room_creation: service.room_creation,
-            remote_moderation: peer.remote.moderation,
-        }
-    };
-    let mut declared = site(json!({
-        "serviceRef": {"name": "rooms"},
-        "federation": {"jidExposure": "Real", "downlinks": [{"peer": "denmark", "remoteKick": "Ignore"}]},
-    }));
-    assert_eq!(filled(&declared), Defaults::LEGACY);
-
-    // Now set each field explicitly to the current release's default. `Defaults::LEGACY`, the defaults of an earlier
-    // release, must not replace these explicit values.
-    declared.services[0].spec.archive = serde_json::from_value(json!({"enabled": true, "maxBytes": 32 << 20})).unwrap();
-    declared.services[0].spec.room_creation = serde_json::from_value(json!("HomeUsers")).unwrap();
-    declared.rooms[0].spec.archive = serde_json::from_value(json!({"maxMessages": 10_000})).unwrap();
-    declared.peers[0].spec.remote_moderation = serde_json::from_value(json!("Hide")).unwrap();
-    assert_eq!(filled(&declared), Defaults::default());
 }
 
 #[test]
@@ -456,7 +421,7 @@ fn retention_comes_from_the_room_then_the_service_then_the_defaults() {
     };
     let of = |max_age, max_messages, max_bytes| Retention { max_age, max_messages, max_bytes };
     let day = Duration::from_hours(24);
-    assert_eq!(resolve(json!(null), json!(null)).0, of(None, Some(10_000), Some(32 << 20)));
+    assert_eq!(resolve(json!(null), json!(null)).0, of(None, None, None));
     let service = json!({"maxAge": "2d", "maxMessages": 500, "maxBytes": 0});
     assert_eq!(resolve(service.clone(), json!(null)).0, of(Some(2 * day), Some(500), None));
     let (retention, history) = resolve(service.clone(), json!({"maxAge": "1d", "maxMessages": 20}));

@@ -7,7 +7,6 @@ metadata: {name: chat}
 spec:
   domain: rooms.hq.example.org
   homeDomains: [hq.example.org]          # local users are user@hq.example.org
-  archive: {maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}   # each room keeps a year of messages
   transport:
     s2s: {}                              # requires TLS; authenticates servers by certificate or dialback
 ---

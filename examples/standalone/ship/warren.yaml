@@ -7,7 +7,6 @@ metadata: {name: chat}
 spec:
   domain: rooms.ship.example.org
   homeDomains: [ship.example.org]
-  archive: {maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}   # each room keeps a year of messages
   transport:
     s2s: {}
 ---

@@ -5,7 +5,6 @@ metadata: {name: chat}
 spec:
   domain: rooms.ship.example
   homeDomains: [ship.example]            # local users are user@ship.example
-  archive: {maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}   # each room keeps a year of messages
   transport:
     component: {host: 127.0.0.1, port: 15347, secretRef: {name: component, key: secret}}
 ---

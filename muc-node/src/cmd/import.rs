@@ -20,7 +20,7 @@ use super::plural::counted;
 use crate::args::parse_domain;
 use crate::clock;
 use crate::control::apply::DepthArgs;
-use crate::retention::{self, Declarations};
+use crate::retention::Declarations;
 use crate::store::StoreUrl;
 use crate::store::offline::{Offline, Target};
 use crate::store::queries::load_room;
@@ -81,11 +81,9 @@ pub fn run(args: &ImportArgs, out: &mut impl Write) -> anyhow::Result<bool> {
 
     let mut notes = contents.notes;
     if declarations.service.is_none() {
-        notes.push(format!(
-            "the store has no MucService yet, so the rooms get the default retention ({}); pass --manifests DIR to use \
-             your own spec.archive",
-            retention::describe(&declarations.default_retention)
-        ));
+        let note = "the store has no MucService yet, so the rooms get no retention limits; pass --manifests DIR to use \
+                    your own spec.archive";
+        notes.push(note.to_owned());
     }
     if domain != host.domain {
         notes.push(format!("the rooms move from {} to {domain}, so users must update their bookmarks", host.domain));

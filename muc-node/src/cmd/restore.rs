@@ -202,20 +202,17 @@ fn retention_warning(archive: &Archive, retention: &Retention, service_is_known:
     }
     let expired = forecast.expired(retention, clock::wall()).messages;
     let (limits, messages) = (retention::describe(retention), counted(expired, "message"));
-    match (expired, service_is_known) {
-        (0, true) => None,
-        (0, false) => Some(format!(
-            "the default retention ({limits}) keeps all messages; pass --manifests DIR to check your own spec.archive"
-        )),
-        (_, true) => Some(format!(
-            "warning: retention ({limits}) will delete the oldest {messages} when the node starts. To keep \
-             them, first raise spec.archive in the room's FederatedRoom"
-        )),
-        (_, false) => Some(format!(
-            "warning: the default retention ({limits}) will delete the oldest {messages} when the node \
-             starts, unless spec.archive in the room's FederatedRoom allows more; pass --manifests DIR to check"
-        )),
+    if !service_is_known {
+        return Some(
+            "by default, retention keeps all messages; pass --manifests DIR to check your spec.archive".to_owned(),
+        );
     }
+    (expired > 0).then(|| {
+        format!(
+            "warning: retention ({limits}) will delete the oldest {messages} when the node starts. To keep them, first \
+             raise spec.archive in the room's FederatedRoom"
+        )
+    })
 }
 
 /// Deletes the files of destroyed rooms and of the `replaced` room, because a store holds each id only once.

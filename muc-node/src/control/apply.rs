@@ -12,6 +12,7 @@ use clap::Args;
 use warren_control::{Change, Registry, diff, renumber};
 use warren_crds::Reason;
 use warren_crds::manifests::{self, Depth, Diagnostic, Manifests, SkippedFile};
+use warren_model::defaults::UnstatedChange;
 use warren_model::{Body, Object, ObjectKind, ObjectName, ServiceConfig};
 use warren_node::Outcome;
 
@@ -112,6 +113,9 @@ pub struct Plan {
     /// The store is empty, but the manifests have a pairing or an identity, which only a running site can produce.
     pub is_rebuild: bool,
     skipped: Vec<SkippedFile>,
+    /// The restrictions that the service and the peers would lift by omitting fields. An object without a step can be
+    /// among them, if an earlier release has stored it with a default of its own.
+    unstated: Vec<(ObjectName, UnstatedChange)>,
     /// All objects after all steps. Empty if no manifests were given.
     result: Registry,
 }
@@ -134,6 +138,7 @@ pub fn plan(stored: &Registry, desired: Option<DesiredState>, may_await_service:
             service,
             is_rebuild: false,
             skipped: Vec::new(),
+            unstated: Vec::new(),
             result: Registry::default(),
         });
     };
@@ -143,6 +148,10 @@ pub fn plan(stored: &Registry, desired: Option<DesiredState>, may_await_service:
             Body::Peer(peer) => peer.streams.pairing.is_some(),
             Body::Room { .. } => false,
         });
+    let mut unstated = Vec::new();
+    for object in &objects {
+        unstated.extend(stored.unstated_changes(object).into_iter().map(|change| (object.name.clone(), change)));
+    }
     let changes = diff(stored, renumber(stored, objects));
     let mut registry = stored.clone();
     let mut refused = String::new();
@@ -161,7 +170,7 @@ pub fn plan(stored: &Registry, desired: Option<DesiredState>, may_await_service:
     }
     let steps = changes.into_iter().map(|change| Step::new(change, stored)).collect();
     let service = Some(single_service(&directory, registry.services())?);
-    Ok(Plan { steps, service, is_rebuild, skipped, result: registry })
+    Ok(Plan { steps, service, is_rebuild, skipped, unstated, result: registry })
 }
 
 /// The services among these objects.

@@ -14,8 +14,6 @@ use crate::store::queries;
 /// The MucService and the FederatedRooms that a node will run with, which determine each room's retention limits.
 pub struct Declarations {
     pub service: Option<ServiceConfig>,
-    /// The retention that applies if `service` is `None`.
-    pub default_retention: Retention,
     /// The retention of each FederatedRoom in the manifests. `None` if no manifests were given, in which case the
     /// FederatedRooms in the store apply.
     manifest_rooms: Option<BTreeMap<BareJid, Retention>>,
@@ -25,19 +23,15 @@ impl Declarations {
     /// Reads the directory of manifests if one is given, and the store otherwise.
     pub fn load(store: &mut dyn Reader, directory: Option<&Path>, depth: DepthArgs) -> anyhow::Result<Self> {
         let stored = queries::service(store)?;
-        let defaults = store.defaults()?;
-        let default_retention =
-            Retention { max_age: None, max_messages: defaults.max_messages, max_bytes: defaults.max_bytes };
         let Some(directory) = directory else {
-            return Ok(Self { service: stored, default_retention, manifest_rooms: None });
+            return Ok(Self { service: stored, manifest_rooms: None });
         };
         let shown = directory.display();
         let Ok(objects) = depth.read(directory).into_objects() else {
             bail!("the manifests in {shown} are invalid: run `muc-node check {shown}` for details");
         };
         let (mut services, mut rooms) = (Vec::new(), BTreeMap::new());
-        for mut object in objects {
-            defaults.fill(&mut object.body);
+        for object in objects {
             match object.body {
                 Body::Service(service) => services.push(service),
                 Body::Room { jid, config, .. } => drop(rooms.insert(jid, config.retention)),
@@ -54,7 +48,7 @@ impl Declarations {
                 "this store belongs to {stored_domain}, but the manifests in {shown} declare {declared_domain}"
             );
         }
-        Ok(Self { service: Some(service), default_retention, manifest_rooms: Some(rooms) })
+        Ok(Self { service: Some(service), manifest_rooms: Some(rooms) })
     }
 
     /// The retention that will apply to a room.
@@ -66,6 +60,6 @@ impl Declarations {
                 _ => None,
             },
         };
-        Ok(declared.or(self.service.as_ref().map(|service| service.retention)).unwrap_or(self.default_retention))
+        Ok(declared.or(self.service.as_ref().map(|service| service.retention)).unwrap_or_default())
     }
 }

@@ -34,12 +34,23 @@ fn each_setting_needs_its_permission() {
         (federated(json!({"allSites": true})), json!({"allSites": true}), &["spec.federation.allSites"]),
         (json!({"bookmarkForEverybody": true}), json!({"bookmarkForEverybody": true}), &["spec.bookmarkForEverybody"]),
         (json!({"bookmark": true, "affiliations": domain}), json!({"bookmarkForEverybody": true}), &["spec.bookmark"]),
-        (json!({"archive": {"maxBytes": "33Mi"}}), json!({"maxArchiveBytes": "33Mi"}), &["spec.archive.maxBytes"]),
-        (json!({"archive": {"maxBytes": 0}}), json!({"maxArchiveBytes": 0}), &["spec.archive.maxBytes"]),
     ] {
         let expected: Vec<_> = fields.iter().map(|field| (Reason::NotPermitted, (*field).to_owned())).collect();
         assert_eq!(reasons(&tenant_site(json!({}), room.clone())), expected, "{room}");
         assert_eq!(reasons(&tenant_site(permission, room.clone())), [], "{room}");
+    }
+}
+
+#[test]
+fn tenants_archive_is_limited_only_if_the_service_sets_a_limit() {
+    let unlimited = validate(&tenant_site(json!({}), json!({})));
+    assert_eq!(unlimited.rooms[0].body.config.retention, warren_model::Retention::default());
+    for size in [json!("33Mi"), json!(0)] {
+        let room = json!({"archive": {"maxBytes": size}});
+        assert_eq!(reasons(&tenant_site(json!({}), room.clone())), []);
+        assert_eq!(reasons(&tenant_site(json!({"maxArchiveBytes": size}), room.clone())), []);
+        let limited = tenant_site(json!({"maxArchiveBytes": "32Mi"}), room);
+        assert_eq!(reasons(&limited), [(Reason::NotPermitted, "spec.archive.maxBytes".to_owned())]);
     }
 }
 

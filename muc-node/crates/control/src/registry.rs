@@ -6,9 +6,11 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_model::defaults::UnstatedChange;
 use warren_model::sharing::Shareability;
 use warren_model::{
-    Address, BodySummary, ClientRoom, Generation, ObjectKind, ObjectName, ObjectSummary, PeerConfig, ServiceConfig,
+    Address, Body, BodySummary, ClientRoom, Generation, Object, ObjectKind, ObjectName, ObjectSummary, PeerConfig,
+    ServiceConfig,
 };
 
 /// The effect of an accepted request to create or update a configuration object.
@@ -190,6 +192,16 @@ impl Registry {
     /// Returns the object that declares the domain or room JID `address`.
     pub fn holder(&self, address: &Address) -> Option<&ObjectSummary> {
         self.addresses.get(address).map(|object| &**object)
+    }
+
+    /// The restrictions of the applied service or peer that `object` would lift by omitting fields. Rooms need the
+    /// store for that.
+    pub fn unstated_changes(&self, object: &Object) -> Vec<UnstatedChange> {
+        match (self.holder(&Address::of(object)).map(|applied| &applied.body), &object.body) {
+            (Some(BodySummary::Service(applied)), Body::Service(declared)) => applied.unstated_changes(declared),
+            (Some(BodySummary::Peer(applied)), Body::Peer(declared)) => applied.unstated_changes(declared),
+            _ => Vec::new(),
+        }
     }
 
     /// All services.

@@ -48,7 +48,7 @@ pub use config::{
     ServiceConfig, ServiceTimers, Staff, Transport, Uplink, UrgentPolicy, UrgentPosts, UrgentSenders, UserCreated,
     Webhook,
 };
-pub use defaults::{Defaults, Unset};
+pub use defaults::Unset;
 pub use groups::{GUEST_PREFIX, Group, Groups};
 pub use ids::{Batch, Epoch, Generation, Incarnation, Lane, Path, RoomId, RoomInstance, Secret, Seq, Shard, WriteId};
 pub use limits::{PeerLimits, ServiceLimits};

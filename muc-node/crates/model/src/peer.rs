@@ -225,9 +225,16 @@ pub struct RemotePolicy {
     pub kick: RemoteKick,
     /// The policy for moderated messages.
     pub moderation: RemoteModeration,
-    /// Whether the manifest omitted `moderation`. If so, the node uses the [`Defaults`](crate::Defaults) of the release
-    /// that created the store.
+    /// Whether the manifest omitted `moderation`.
     pub moderation_unset: bool,
+}
+
+impl RemotePolicy {
+    /// A room's own policy, with the peer's `moderation` unless a manifest states one.
+    #[must_use]
+    pub fn completed_by(self, of_peer: Self) -> Self {
+        if self.moderation_unset { Self { kick: self.kick, ..of_peer } } else { self }
+    }
 }
 
 /// What happens to a local user whom a peer has kicked or banned.

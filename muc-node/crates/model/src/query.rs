@@ -153,9 +153,6 @@ pub enum Query {
     },
     /// All stored configuration objects, ordered by kind, namespace and name. Returns [`QueryResult::Objects`].
     Objects,
-    /// The default values for omitted manifest fields, as recorded when the store was created. Returns
-    /// [`QueryResult::Defaults`].
-    Defaults,
     /// The bans that apply to all rooms. Returns [`QueryResult::ServiceBans`].
     ServiceBans,
     /// The site's recoveries. Returns [`QueryResult::Recoveries`].
@@ -221,8 +218,6 @@ pub enum QueryResult {
     Rooms(Vec<RoomSummary>),
     /// The stored configuration objects.
     Objects(Vec<ObjectSummary>),
-    /// The recorded manifest defaults.
-    Defaults(crate::Defaults),
     /// The bans that apply to all rooms.
     ServiceBans(crate::ServiceBans),
     /// The site's recoveries, in any order.

@@ -88,8 +88,7 @@ impl Node {
     /// Creates a node for `domain`. Rooms are partitioned into shards. A standalone node owns all shards from the
     /// start. A cluster member owns none until an [`Input::View`] assigns them.
     pub fn new(domain: &str, settings: Settings, stored: StoredState, now: Now, requests: &mut Vec<Request>) -> Self {
-        let mut config =
-            ConfigState::new(domain, stored.registry, stored.defaults, stored.standbys, stored.bans, stored.file_key);
+        let mut config = ConfigState::new(domain, stored.registry, stored.standbys, stored.bans, stored.file_key);
         let mut recovery = RecoveryState::new(stored.recoveries);
         config.resolve_recovery(&mut recovery, now);
         let cluster = ClusterState::new(domain, &settings, now);

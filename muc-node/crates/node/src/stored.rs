@@ -3,7 +3,7 @@
 use jid::BareJid;
 use warren_control::Registry;
 use warren_model::recovery::RecoveryRecord;
-use warren_model::{Defaults, NamedStandby, ObjectSummary, Secret, ServiceBans};
+use warren_model::{NamedStandby, ObjectSummary, Secret, ServiceBans};
 use warren_store::{Reader, StoreError};
 
 /// The state that is read from the store before a node starts. Empty rooms are not included, because they are loaded on
@@ -14,8 +14,6 @@ pub struct StoredState {
     pub registry: Registry,
     /// The rooms that have occupants or undelivered output.
     pub occupied: Vec<BareJid>,
-    /// The default values for omitted manifest fields, as recorded when the store was created.
-    pub defaults: Defaults,
     /// The bans that apply to all rooms.
     pub bans: ServiceBans,
     /// The key for the ids of uploads.
@@ -36,7 +34,6 @@ impl StoredState {
     pub fn objects_only(store: &mut dyn Reader) -> Result<Self, StoreError> {
         Ok(Self {
             registry: build_registry(store.objects()?),
-            defaults: store.defaults()?,
             bans: store.service_bans()?,
             file_key: store.file_key()?,
             recoveries: store.recoveries()?,

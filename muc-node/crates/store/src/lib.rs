@@ -43,8 +43,7 @@ use warren_model::backlog::Owed;
 use warren_model::files::{FileId, FileQuery, FileRow, Usage, Variant};
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{
-    Batch, Defaults, Lane, LogRow, Object, ObjectSummary, Path, PeeringRow, RoomId, RoomRows, Secret, Seq, ServiceBans,
-    UnixMs,
+    Batch, Lane, LogRow, Object, ObjectSummary, Path, PeeringRow, RoomId, RoomRows, Secret, Seq, ServiceBans, UnixMs,
 };
 
 pub mod accounts;
@@ -188,11 +187,6 @@ pub trait Reader: Send {
     /// Lists all configuration objects ([`Query::Objects`]).
     fn objects(&mut self) -> Result<Vec<ObjectSummary>, StoreError> {
         answer!(self, Query::Objects, QueryResult::Objects(objects) => objects)
-    }
-
-    /// Reads the manifest defaults that were recorded when the store was created ([`Query::Defaults`]).
-    fn defaults(&mut self) -> Result<Defaults, StoreError> {
-        answer!(self, Query::Defaults, QueryResult::Defaults(defaults) => defaults)
     }
 
     /// Reads the site's recoveries ([`Query::Recoveries`]).

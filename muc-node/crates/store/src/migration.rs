@@ -3,10 +3,7 @@
 use std::fmt::Display;
 use std::time::Instant;
 
-use warren_model::Defaults;
-
 use crate::sql::Shim;
-use crate::{Reader, StoreError};
 
 /// The schema version of the earlier release 83d0614, in both SQLite and PostgreSQL. It is the oldest schema that
 /// read-only commands can open without migrating it.
@@ -95,40 +92,21 @@ impl Progress {
     }
 }
 
-/// Logs a notice if the store's defaults for omitted manifest fields differ from those of the current release.
-pub fn log_defaults(store: &mut impl Reader) -> Result<(), StoreError> {
-    let defaults = store.defaults()?;
-    if defaults != Defaults::default() {
-        tracing::info!(
-            %defaults,
-            "the store keeps the defaults of the release that created it; set a field in the manifests to override its default"
-        );
-    }
-    Ok(())
-}
+/// Holds the place of the step that created the table `defaults`, which [`FORGET_DEFAULTS`] drops.
+pub const RECORD_DEFAULTS: Step = Step::new("skip an obsolete step", "");
 
-/// Expands to the SQL query that chooses the manifest defaults for a store that has not recorded any yet. A store
-/// created by release 83d0614 gets that release's defaults, and any other store gets the current ones.
+/// Lifts the retention limits that earlier releases filled into services and rooms whose manifests had set none. An
+/// object has `"FIELD":false` among its omitted fields if a manifest has set that limit. Kind 2 is a peer.
 ///
-/// The query recognises a store of release 83d0614 by its schema version (1 to 3). That is not enough, because the
-/// later release 18bf57b may have migrated the store. So the query also tests `$legacy_service`, an SQL condition that
-/// holds if the stored `MucService` is still in the old format, without `room_creation`.
-///
-/// The JSON texts are part of the stored format. To change a default, add a migration step that applies only to new
-/// stores, where `meta.schema` is 0.
-macro_rules! initial_defaults {
-    ($legacy_service:literal) => {
-        concat!(
-            "SELECT CASE WHEN schema BETWEEN 1 AND 3 OR EXISTS (SELECT 1 FROM object WHERE kind = 1 AND ",
-            $legacy_service,
-            r#") THEN '{"archive_enabled":false,"max_messages":null,"max_bytes":null,"#,
-            r#""room_creation":"Nobody","remote_moderation":"Ignore"}'"#,
-            r#" ELSE '{"archive_enabled":true,"max_messages":10000,"max_bytes":33554432,"#,
-            r#""room_creation":"HomeUsers","remote_moderation":"Hide"}' END AS body FROM meta"#,
-        )
-    };
-}
-pub(crate) use initial_defaults;
+/// The other defaults stay in the objects, where they keep restricting access until a manifest states them.
+pub const FORGET_DEFAULTS: Step = Step::new(
+    "lift the retention limits that nobody has set",
+    r#"DROP TABLE IF EXISTS defaults;
+        UPDATE object SET body = replace(body, '"max_messages":10000,"max_bytes"', '"max_messages":null,"max_bytes"')
+        WHERE kind <> 2 AND (body NOT LIKE '%"max_messages":false%' OR body LIKE '%"claim":"Reservation"%');
+        UPDATE object SET body = replace(body, '"max_bytes":33554432}', '"max_bytes":null}')
+        WHERE kind <> 2 AND (body NOT LIKE '%"max_bytes":false%' OR body LIKE '%"claim":"Reservation"%')"#,
+);
 
 /// Expands to the SQL query that fills the `legacy_room` table. For each room, the query yields the last log position
 /// that release 83d0614 wrote. That release issued shorter message ids, and the messages up to that position must keep

@@ -211,7 +211,6 @@ spec:
   homeDomains: [{domain:?}]
   displayName: {name}
   roomCreation: Anybody
-  archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
   files: {{enabled: true, guestUploads: true}}
   clients:
     domain: {domain:?}

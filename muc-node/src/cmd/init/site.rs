@@ -72,8 +72,6 @@ spec:
   homeDomains: ["{domain}"]
   # The users of all sites see this name instead of the domain.
   {display_name}
-  # Each room keeps a year of messages.
-  archive: {{maxAge: 365d, maxMessages: 0, maxBytes: 1Gi}}
   # Files are stored in the database, so keep their quota below half of the disk.
   files: {{enabled: true, maxFileBytes: 100Mi, siteQuotaBytes: 4Gi, guestUploads: true}}
   # Other sites connect to port 5269.

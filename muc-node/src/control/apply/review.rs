@@ -28,13 +28,11 @@ impl Review {
     /// If the store cannot be read.
     pub fn of(plan: &Plan, store: &mut dyn Reader) -> Result<Self, StoreError> {
         let mut review = Self::of_removals(plan);
-        let defaults = store.defaults()?;
+        review.errors.extend(plan.unstated.iter().map(|(name, change)| format!("{name}: {change}")));
         for step in &plan.steps {
             let Change::Apply(object) = &step.change else { continue };
             let Some(query) = RoomReview::query(object) else { continue };
-            let mut object = object.clone();
-            defaults.fill(&mut object.body);
-            let room = RoomReview::of(&object, &store.read(&query)?, &plan.result);
+            let room = RoomReview::of(object, &store.read(&query)?, &plan.result);
             review.errors.extend(room.taken.map(|refusal| refusal.message));
             review.errors.extend(room.refused.iter().map(|change| format!("{}: {change}", object.name)));
             review.warnings.extend(room.warnings.iter().map(|warning| format!("{}: {warning}", object.name)));

@@ -131,7 +131,7 @@ async fn retention_is_announced_before_writing_and_logged_and_counted_afterwards
     let export = export_of(["tea"; 100]);
     let report = restore(ROOM, STORE, dir, &export, &["--manifests", "manifests"]).await.out;
     let (before, _) = report.split_once("Restored").unwrap();
-    assert!(before.contains("(maxMessages 60, maxBytes 33554432) will delete the oldest 40 messages"), "{report}");
+    assert!(before.contains("(maxMessages 60) will delete the oldest 40 messages"), "{report}");
 
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();

@@ -25,11 +25,6 @@ async fn write(site: &Site, prefix: &str, count: usize) -> Result<()> {
     Ok(())
 }
 
-async fn keep(site: &Site, old: &str, new: &str) {
-    site.edit(SERVICE_FILE, &format!("maxMessages: {old}"), &format!("maxMessages: {new}"));
-    site.ok("reload").await;
-}
-
 async fn expect_trimmed(site: &Site, count: usize) {
     eventually("a pass of the trimmer", async || marked(site, "ops").await.len() <= count).await;
 }
@@ -128,7 +123,8 @@ async fn sites_with_the_same_retention_miss_nothing_after_an_outage() -> Result<
     let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
     let [hub, ship] = &fleet.sites;
     for site in [hub, ship] {
-        keep(site, "0", "20").await;
+        site.add_to_service("  archive: {maxMessages: 20}");
+        site.ok("reload").await;
     }
     fleet.cut(HUB, SHIP);
     write(hub, "ashore", 25).await?;
@@ -148,12 +144,14 @@ async fn sites_with_the_same_retention_miss_nothing_after_an_outage() -> Result<
 async fn deleted_messages_stay_deleted_when_the_limit_is_raised() -> Result<()> {
     let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
     let [hub, ship] = &fleet.sites;
-    keep(hub, "0", "5").await;
+    hub.add_to_service("  archive: {maxMessages: 5}");
+    hub.ok("reload").await;
     write(ship, "aboard", 12).await?;
     expect_marked(hub, "aboard11").await;
     expect_trimmed(hub, 5).await;
     let kept = marked(hub, "ops").await;
-    keep(hub, "5", "1000").await;
+    hub.edit(SERVICE_FILE, "maxMessages: 5", "maxMessages: 1000");
+    hub.ok("reload").await;
     expect_clean_check(hub, "ship.lit").await;
     recover(hub, "--trust ship.lit").await;
     assert_eq!(marked(hub, "ops").await, kept);

@@ -66,8 +66,8 @@ impl Fixture {
         all
     }
 
-    /// Whether release 83d0614 was the last to run on these stores. If so, fields that a manifest omits keep that
-    /// release's default values after the upgrade.
+    /// Whether release 83d0614 was the last to run on these stores. If so, the manifests must state that release's
+    /// defaults.
     pub fn has_legacy_defaults(&self) -> bool {
         self.name.starts_with("83d0614/")
     }
@@ -105,10 +105,22 @@ impl Fixture {
             }
             dump.push_str(RENEW);
         }
+        let recorded_manifests = manifests.clone();
+        if self.has_legacy_defaults() {
+            manifests = state_legacy_defaults(&manifests);
+        }
         site.write_manifest("site.yaml", &manifests);
         let url = load_dump(&self.name, &dump, &site.store_path());
-        Restored { acceptor, site, manifests, url, listeners }
+        Restored { acceptor, site, manifests, recorded_manifests, url, listeners }
     }
+}
+
+/// The changelog's upgrade step for a store of release 83d0614.
+fn state_legacy_defaults(manifests: &str) -> String {
+    manifests
+        .replace("  homeDomains:", "  archive: {enabled: false}\n  roomCreation: Nobody\n  homeDomains:")
+        .replace("  vouch:", "  remoteModeration: Ignore\n  vouch:")
+        .replace("federation: {", "federation: {remoteMembers: TrustPeer, ")
 }
 
 /// Loads a dump of the fixture `name` into a new database, and returns its URL. A SQLite store is created at `path`.
@@ -139,7 +151,10 @@ fn with_port(text: &str, key: &str, port: u16) -> String {
 pub struct Restored {
     pub acceptor: Acceptor,
     pub site: ComponentSite,
+    /// The manifests after the upgrade steps.
     pub manifests: String,
+    /// The manifests as the release ran with them.
+    pub recorded_manifests: String,
     pub url: String,
     /// `None` if the site serves no direct clients.
     pub listeners: Option<Listeners>,

@@ -153,13 +153,8 @@ impl Upgraded {
         // The node must log a migration for stores from these two releases. That also proves that the read-only
         // commands, which ran before the node started, did not migrate the store.
         if name.starts_with("83d0614/") || name.starts_with("18bf57b/") {
-            assert!(
-                log.contains("record the manifest defaults") && log.contains("migrated the store"),
-                "{name}: {log}"
-            );
+            assert!(log.contains("add room records") && log.contains("migrated the store"), "{name}: {log}");
         }
-        let defaults = "archive.enabled: false, archive.maxMessages: 0, archive.maxBytes: 0, roomCreation: Nobody";
-        assert_eq!(log.contains(defaults), self.fixture.has_legacy_defaults(), "{name}: {log}");
     }
 
     async fn check_room_state_is_unchanged(&mut self) {
@@ -249,11 +244,10 @@ impl Upgraded {
         }
     }
 
-    /// Enables the archives through the manifests. They are off by default in a store from release 83d0614, so this
-    /// also shows that a manifest overrides such a default.
+    /// Enables the archives of a site from release 83d0614.
     async fn enable_archives(&mut self) {
         for (site, node) in self.sites.iter().zip(&self.nodes) {
-            let manifests = site.manifests.replace("  homeDomains:", "  archive: {enabled: true}\n  homeDomains:");
+            let manifests = site.manifests.replace("archive: {enabled: false}", "archive: {enabled: true}");
             site.site.write_manifest("site.yaml", &manifests);
             node.signal("HUP");
         }
@@ -294,8 +288,7 @@ impl Upgraded {
             assert_eq!(response.attr("type"), Some("result"), "{}: {}", self.fixture.name, String::from(&response));
         }
 
-        // The other site applies both moderations, unless its store is from release 83d0614. Such a store keeps that
-        // release's default for `remoteModeration`, which is to ignore moderations from other sites.
+        // The other site applies both moderations, unless it states the `remoteModeration` of release 83d0614.
         self.network.post(TEA, "after the moderation").await;
         self.network.expect_body(owner_of(ELSINORE), "after the moderation").await;
         let expected = if self.fixture.has_legacy_defaults() { 0 } else { 2 };

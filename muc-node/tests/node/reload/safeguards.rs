@@ -161,16 +161,16 @@ async fn manifest_opens_an_existing_room_only_if_it_states_the_fields() {
 }
 
 #[tokio::test]
-async fn deleting_a_line_neither_opens_a_declared_room_nor_shortens_its_archive() {
+async fn deleting_a_line_does_not_open_a_declared_room() {
     let acceptor = Acceptor::bind(SECRET).await.unwrap();
     let site = ComponentSite::for_acceptor(&acceptor);
-    let strict = "config: {moderated: true, history: {maxMessages: 0}}, archive: {enabled: false, maxMessages: 0}";
+    let strict = "config: {moderated: true, history: {maxMessages: 0}}, archive: {enabled: false}";
     site.write_manifest("tea.yaml", &room("tea", strict));
     let _node = site.serve();
     let _link = acceptor.accept(TIMEOUT).await.unwrap();
     site.write_manifest("tea.yaml", &room("tea", "title: Tea"));
     let checked = check(&site, &[]).await;
-    for field in ["config.moderated", "config.history.maxMessages", "archive.enabled", "archive.maxMessages"] {
+    for field in ["config.moderated", "config.history.maxMessages", "archive.enabled"] {
         assert!(checked.code == 1 && checked.out.contains(&format!("spec.{field} is not set")), "{}", checked.out);
     }
 }

@@ -43,10 +43,11 @@ impl Clock {
     }
 }
 
-/// Prepares a site with the `maxAge` of `init`, which is a year.
+/// Prepares a site that keeps messages for a year.
 async fn site_with(rooms: &str) -> Site {
     let site = Site::empty("hq.fleet.example").await;
     site.init(&format!("--rooms {rooms}")).await;
+    site.add_to_service("  archive: {maxAge: 365d}");
     // Retention visits this room after all others.
     site.declare_room("zz", "archive: {maxMessages: 1}");
     site

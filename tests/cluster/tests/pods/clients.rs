@@ -25,7 +25,6 @@ const FILES: &str = "service.files.enabled=true,service.files.guestUploads=true"
 const PUSH: &str = "service.clients.notifications.webPush=true";
 const PEOPLE: &str =
     "service.clients.adminGroup=admins,service.clients.listAccounts=true,service.clients.guests=Invited";
-const RETENTION: &str = "service.archive.maxAge=365d,service.archive.maxMessages=0,service.archive.maxBytes=1Gi";
 pub const LOCAL_DATABASE: &str = "database.image=localhost/postgres:1,storage.size=1Gi";
 const MAX_RECONNECT_TIME: Duration = Duration::from_secs(5);
 
@@ -34,12 +33,12 @@ const MAX_RECONNECT_TIME: Duration = Duration::from_secs(5);
 fn quick_start_needs_no_xmpp_server() {
     world::scenario(async |cluster| {
         ensure!(INSTALL_DOC.contains(&format!(
-            "helm install chat charts/warren-site --set {DIRECT} \\\n  --set {FILES} \\\n  --set {PUSH} \\\n  --set {PEOPLE} \\\n  --set {RETENTION} "
+            "helm install chat charts/warren-site --set {DIRECT} \\\n  --set {FILES} \\\n  --set {PUSH} \\\n  --set {PEOPLE}\n"
         )));
         let (system, chat) = (World::new(cluster, "operator").await?, World::new(cluster, "direct").await?);
         system.install().await?;
         let begin = Instant::now();
-        let set = [DIRECT, FILES, PUSH, PEOPLE, RETENTION, LOCAL_DATABASE].join(",");
+        let set = [DIRECT, FILES, PUSH, PEOPLE, LOCAL_DATABASE].join(",");
         let notes = chat.helm(&["install", "chat", SITE_CHART, "--set", &set]).await?;
         let commands = world::commands(&notes);
         let [ready, accounts, forward] = &commands[..] else { bail!("expected three commands in the notes: {notes}") };

@@ -1,4 +1,4 @@
-//! A backlog that exceeds a room's default retention arrives whole and once, while both sites keep talking.
+//! A backlog that exceeds a room's retention limit arrives whole and once, while both sites keep talking.
 //!
 //! The environment variable `BACKLOG` sets the number of messages. `make soak` uses 100,000.
 
@@ -11,7 +11,7 @@ use warren_testkit::figure;
 use warren_testkit::node::Config;
 use warren_testkit::peers::{Mode, Site, World};
 
-/// Retention keeps 10,000 messages by default.
+/// More than the rooms retain.
 const DEFAULT_BACKLOG: usize = 12_000;
 /// The writer waits for the reflection of this many messages before it sends more.
 const BATCH: usize = 500;
@@ -33,7 +33,7 @@ fn configure(mut config: Config, profile: &str) -> Config {
         .replace("pingInterval: 500ms", "pingInterval: 1s")
         .replace("pingIdle: 500ms", "pingIdle: 2s")
         .replace("suspectAfter: 4s", "suspectAfter: 35s")
-        .replace("  transport:\n", &format!("  {limits}\n  transport:\n"))
+        .replace("  transport:\n", &format!("  {limits}\n  archive: {{maxMessages: 10000}}\n  transport:\n"))
 }
 
 fn bodies<'a>(record: &'a Record, sender: &'a Client) -> impl Iterator<Item = &'a str> {

@@ -78,8 +78,8 @@ impl Default for History {
     }
 }
 
-/// Retention limits of a room log. `None` means unlimited.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Retention limits of a room log. `None`, the default, means unlimited.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Retention {
     /// Older entries are deleted.
     pub max_age: Option<Duration>,
@@ -90,9 +90,18 @@ pub struct Retention {
     pub max_bytes: Option<u64>,
 }
 
-impl Default for Retention {
-    fn default() -> Self {
-        Self { max_age: None, max_messages: Some(10_000), max_bytes: Some(32 << 20) }
+impl Retention {
+    /// The more generous value of each limit.
+    #[must_use]
+    pub fn or_longer(self, other: Self) -> Self {
+        fn longer<T: Ord>(one: Option<T>, other: Option<T>) -> Option<T> {
+            Some(one?.max(other?))
+        }
+        Self {
+            max_age: longer(self.max_age, other.max_age),
+            max_messages: longer(self.max_messages, other.max_messages),
+            max_bytes: longer(self.max_bytes, other.max_bytes),
+        }
     }
 }
 
@@ -128,13 +137,12 @@ pub struct RoomConfig {
     #[serde(default)]
     pub history: History,
     /// Retention limits of the room log.
-    #[serde(default = "legacy::retention")]
+    #[serde(default)]
     pub retention: Retention,
     /// Archive queries (XEP-0313) are refused.
     #[serde(default = "legacy::archive_disabled")]
     pub archive_disabled: bool,
-    /// The fields that the room's manifest omitted. The node fills some of them from the [`crate::Defaults`] of the
-    /// release that created the store, so that an upgrade does not change their values.
+    /// The fields that the room's manifest omitted.
     #[serde(default)]
     pub unset: Unset,
     /// The roles whose presence is broadcast, if the room's `FederatedRoom` sets them. This overrides
@@ -233,6 +241,11 @@ impl RoomConfig {
         }
         config.owners.user_created.get_or_insert_default().retained = true;
         config
+    }
+
+    /// Whether a release before 0.6.0 has stored this declaration without `remoteMembers`.
+    pub fn predates_remote_members(&self) -> bool {
+        !self.unset.remote_members && self.federation.as_ref().is_none_or(|it| it.remote_members.is_none())
     }
 
     /// The upstream rooms that this room joins, if any.

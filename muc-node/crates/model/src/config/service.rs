@@ -36,13 +36,12 @@ pub struct ServiceConfig {
     #[serde(default = "legacy::room_creation")]
     pub room_creation: RoomCreation,
     /// Retention limits of user-created rooms.
-    #[serde(default = "legacy::retention")]
+    #[serde(default)]
     pub retention: Retention,
     /// User-created rooms refuse archive queries.
     #[serde(default = "legacy::archive_disabled")]
     pub archive_disabled: bool,
-    /// The fields that the service's manifest omitted. The node fills them from the [`crate::Defaults`] of the release
-    /// that created the store, so that an upgrade does not change their values.
+    /// The fields that the service's manifest omitted.
     #[serde(default)]
     pub unset: Unset,
     /// The service's administrators and contact addresses.

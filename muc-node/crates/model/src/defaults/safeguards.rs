@@ -1,5 +1,5 @@
-//! Prevents a `FederatedRoom` (a room's *declaration*) from widening access to an existing room, or deleting its
-//! messages, merely by omitting a field.
+//! Prevents a manifest from widening access to an existing site or room merely by omitting a field. A room's manifest,
+//! its `FederatedRoom`, is its *declaration*.
 //!
 //! [`RoomConfig::unstated_changes`] finds such changes, so that the node can refuse the declaration before storing it.
 //! That check can miss a change: an earlier release may have stored the declaration, or an owner may have reconfigured
@@ -11,14 +11,17 @@
 
 use std::fmt;
 
-use crate::{Affiliation, History, OwnersConfig, Retention, Role, RoomConfig, Unset};
+use crate::{
+    Affiliation, History, OwnersConfig, PeerConfig, RemoteModeration, Retention, Role, RoomConfig, RoomCreation,
+    ServiceConfig, Unset,
+};
 
-/// A harmful change that a `FederatedRoom` would cause in an existing room only because it omits a field.
+/// A harmful change that a manifest would cause only because it omits a field.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnstatedChange {
     /// The omitted field.
     pub field: &'static str,
-    /// What would happen to the room.
+    /// What would happen.
     pub effect: &'static str,
     /// Advice on what to write in the manifest instead of omitting the field.
     pub remedy: String,
@@ -39,10 +42,8 @@ struct Safeguard {
     applies: fn(&RoomConfig, &RoomConfig) -> bool,
     /// Builds the advice for the administrator from the room's current configuration.
     remedy: fn(&RoomConfig) -> String,
-    /// Preserves the setting by copying it from the current configuration into the new one. `None` for retention
-    /// limits. Copying those would have no effect, because the thread that enforces retention reads them directly from
-    /// the stored `FederatedRoom`.
-    keep: Option<fn(&RoomConfig, &mut RoomConfig)>,
+    /// Preserves the setting by copying it from the current configuration into the new one.
+    keep: fn(&RoomConfig, &mut RoomConfig),
 }
 
 const SAFEGUARDS: &[Safeguard] = &[
@@ -52,7 +53,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         effect: "the room would admit non-members",
         applies: |old, new| old.members_only && !old.is_placeholder() && !new.members_only,
         remedy: |_| keep_or_confirm("true", "false"),
-        keep: Some(|old, new| new.members_only = old.members_only),
+        keep: |old, new| new.members_only = old.members_only,
     },
     Safeguard {
         field: "spec.config.passwordSecretRef",
@@ -60,7 +61,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         effect: "the room would lose its password",
         applies: |old, new| old.password.is_some() && new.password.is_none(),
         remedy: |_| "refer to a Secret with the password, or set spec.config.passwordProtected to false".to_owned(),
-        keep: Some(|old, new| new.password.clone_from(&old.password)),
+        keep: |old, new| new.password.clone_from(&old.password),
     },
     Safeguard {
         field: "spec.config.moderated",
@@ -68,7 +69,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         effect: "every newcomer would get voice",
         applies: |old, new| old.moderated && !new.moderated,
         remedy: |_| keep_or_confirm("true", "false"),
-        keep: Some(|old, new| new.moderated = old.moderated),
+        keep: |old, new| new.moderated = old.moderated,
     },
     Safeguard {
         field: "spec.config.maxOccupants",
@@ -76,7 +77,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         effect: "the room would lose its occupant limit",
         applies: |old, new| old.max_occupants.is_some() && new.max_occupants.is_none(),
         remedy: |old| keep_or_confirm(old.max_occupants.unwrap_or_default(), "another limit"),
-        keep: Some(|old, new| new.max_occupants = old.max_occupants),
+        keep: |old, new| new.max_occupants = old.max_occupants,
     },
     Safeguard {
         field: "spec.archive.enabled",
@@ -84,7 +85,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         effect: "the archive would become readable",
         applies: |old, new| old.archive_disabled && !new.archive_disabled,
         remedy: |_| keep_or_confirm("false", "true"),
-        keep: Some(|old, new| new.archive_disabled = old.archive_disabled),
+        keep: |old, new| new.archive_disabled = old.archive_disabled,
     },
     Safeguard {
         field: "spec.config.history.maxMessages",
@@ -97,7 +98,7 @@ const SAFEGUARDS: &[Safeguard] = &[
             history_hides_messages(old) && limit < new.history.max_messages && Some(limit) != old.retention.max_messages
         },
         remedy: |old| keep_or_confirm(old.history.max_messages, "a higher number"),
-        keep: Some(|old, new| new.history.max_messages = old.history.max_messages),
+        keep: |old, new| new.history.max_messages = old.history.max_messages,
     },
     Safeguard {
         field: "spec.config.history.maxAge",
@@ -110,7 +111,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         remedy: |old| {
             keep_or_confirm(format!("{}s", old.history.max_age.unwrap_or_default().as_secs()), "a longer time")
         },
-        keep: Some(|old, new| new.history.max_age = old.history.max_age),
+        keep: |old, new| new.history.max_age = old.history.max_age,
     },
     Safeguard {
         field: "spec.config.presenceBroadcast",
@@ -119,7 +120,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         effect: "hidden occupants would become visible",
         applies: |old, new| new.presence_broadcast.is_none() && declaration_hides_occupants(old),
         remedy: |_| "list the current roles to keep the setting, or all three to confirm the change".to_owned(),
-        keep: Some(|old, new| new.presence_broadcast.clone_from(&old.presence_broadcast)),
+        keep: |old, new| new.presence_broadcast.clone_from(&old.presence_broadcast),
     },
     Safeguard {
         field: "spec.affiliations",
@@ -127,23 +128,7 @@ const SAFEGUARDS: &[Safeguard] = &[
         effect: "the bans of the previous declaration would be lifted",
         applies: |old, new| bans(old).any(|(jid, _)| !new.affiliations.contains_key(jid)),
         remedy: |_| "list the bans under entries, or set entries to [] to lift them".to_owned(),
-        keep: Some(|old, new| new.affiliations.extend(bans(old).map(|(jid, value)| (jid.clone(), *value)))),
-    },
-    Safeguard {
-        field: "spec.archive.maxMessages",
-        is_unset: |unset| unset.max_messages,
-        effect: "the default retention limit would delete older messages",
-        applies: |old, new| is_lower(new.retention.max_messages, old.retention.max_messages),
-        remedy: |old| keep_or_confirm(old.retention.max_messages.unwrap_or(0), "a lower limit"),
-        keep: None,
-    },
-    Safeguard {
-        field: "spec.archive.maxBytes",
-        is_unset: |unset| unset.max_bytes,
-        effect: "the default size limit would delete older messages",
-        applies: |old, new| is_lower(new.retention.max_bytes, old.retention.max_bytes),
-        remedy: |old| keep_or_confirm(old.retention.max_bytes.unwrap_or(0), "a lower limit"),
-        keep: None,
+        keep: |old, new| new.affiliations.extend(bans(old).map(|(jid, value)| (jid.clone(), *value))),
     },
 ];
 
@@ -175,6 +160,43 @@ fn declaration_hides_occupants(config: &RoomConfig) -> bool {
 
 fn bans(config: &RoomConfig) -> impl Iterator<Item = (&jid::BareJid, &Affiliation)> {
     config.affiliations.iter().filter(|(_, value)| **value == Affiliation::Outcast)
+}
+
+impl ServiceConfig {
+    /// The restrictions of this service that `declared` would lift by omitting fields.
+    pub fn unstated_changes(&self, declared: &Self) -> Vec<UnstatedChange> {
+        let mut changes = Vec::new();
+        if declared.unset.archive_enabled && self.archive_disabled {
+            changes.push(UnstatedChange {
+                field: "spec.archive.enabled",
+                effect: "the rooms' archives would become readable",
+                remedy: keep_or_confirm("false", "true"),
+            });
+        }
+        if declared.unset.room_creation && self.room_creation == RoomCreation::Nobody {
+            changes.push(UnstatedChange {
+                field: "spec.roomCreation",
+                effect: "users could create rooms",
+                remedy: keep_or_confirm("Nobody", "HomeUsers"),
+            });
+        }
+        changes
+    }
+}
+
+impl PeerConfig {
+    /// The restrictions of this peer that `declared` would lift by omitting fields.
+    pub fn unstated_changes(&self, declared: &Self) -> Vec<UnstatedChange> {
+        let mut changes = Vec::new();
+        if declared.remote.moderation_unset && self.remote.moderation == RemoteModeration::Ignore {
+            changes.push(UnstatedChange {
+                field: "spec.remoteModeration",
+                effect: "the peer's moderators could remove messages from this site",
+                remedy: keep_or_confirm("Ignore", "Hide or Honour"),
+            });
+        }
+        changes
+    }
 }
 
 impl RoomConfig {
@@ -215,8 +237,8 @@ impl RoomConfig {
         if !self.unset.recorded && self.owners.user_created.is_none() {
             return next;
         }
-        for keep in self.triggered(declared).filter_map(|guard| guard.keep) {
-            keep(self, &mut next);
+        for guard in self.triggered(declared) {
+            (guard.keep)(self, &mut next);
             // The same declaration is applied again when the room is next loaded. Record which fields it omitted, so
             // that the restriction is kept then as well.
             next.unset = declared.unset_or_inferred();
@@ -226,7 +248,7 @@ impl RoomConfig {
 
     /// Whether `declared` lifts a restriction of this room, explicitly or not.
     pub fn is_relaxed_by(&self, declared: &Self) -> bool {
-        SAFEGUARDS.iter().any(|guard| guard.keep.is_some() && (guard.applies)(self, declared))
+        SAFEGUARDS.iter().any(|guard| (guard.applies)(self, declared))
     }
 
     fn triggered<'a>(&'a self, declared: &'a Self) -> impl Iterator<Item = &'static Safeguard> + 'a {
@@ -255,8 +277,6 @@ impl RoomConfig {
             affiliations: self.affiliations.is_empty(),
             federation: self.federation.is_none(),
             archive_enabled: !self.archive_disabled,
-            max_messages: self.retention.max_messages == Retention::default().max_messages,
-            max_bytes: self.retention.max_bytes == Retention::default().max_bytes,
             ..self.unset
         }
     }
@@ -279,7 +299,6 @@ mod tests {
             presence_broadcast: Some([Role::Moderator].into()),
             archive_disabled: true,
             history: History { max_messages: 3, max_age: Some(Duration::from_mins(1)) },
-            retention: Retention { max_age: None, max_messages: None, max_bytes: None },
             affiliations: [("mallory@example.net".parse().unwrap(), Affiliation::Outcast)].into(),
             owners: OwnersConfig {
                 user_created: Some(UserCreated::default()),
@@ -323,7 +342,6 @@ mod tests {
         let (room, legacy) = (private_room(), RoomConfig::default());
         let adopted = room.with_declaration(&legacy);
         let expected = RoomConfig {
-            retention: legacy.retention,
             unset: minimal().unset,
             owners: OwnersConfig { user_created: None, ..room.owners.clone() },
             ..room

@@ -207,11 +207,8 @@ impl<'a> CallHandler<'a> {
                     self.resubmit(caller, change);
                 }
                 (_, Err(error)) => self.complete(caller, Outcome::Failed(format!("the room cannot be read: {error}"))),
-                (Change::Apply(mut object), Ok(stored)) => {
-                    let ConfigState { registry, defaults, site, writes, .. } = &mut *self.config;
-                    // Fill in the defaults, but leave the object's digest unchanged. The requester compares that digest
-                    // with the digest of the manifest that it sent.
-                    defaults.fill(&mut object.body);
+                (Change::Apply(object), Ok(stored)) => {
+                    let ConfigState { registry, site, writes, .. } = &mut *self.config;
                     let staged = writes.stage_apply(caller, object, stored.as_ref(), &site.domain, registry);
                     self.write_or_complete(caller, staged);
                 }

@@ -30,8 +30,8 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::{Applied, ObjectReport, Refused, Registry};
 use warren_model::{
-    Defaults, Incarnation, LoadLimits, NamedStandby, Now, Object, ObjectKind, ObjectSummary, Query, RoomCreation,
-    Secret, ServiceBans, Transport,
+    Incarnation, LoadLimits, NamedStandby, Now, Object, ObjectKind, ObjectSummary, Query, RoomCreation, Secret,
+    ServiceBans, Transport,
 };
 use warren_room::Site;
 
@@ -65,8 +65,6 @@ const DECLARATION_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// The applied configuration objects, and the operations on them that are in progress.
 pub(crate) struct ConfigState {
     registry: Registry,
-    /// The default values for the fields that a configuration object leaves unset. They come from the store.
-    defaults: Defaults,
     /// The standbys that the site's hubs have named.
     standbys: Vec<NamedStandby>,
     bearers: Bearers,
@@ -87,7 +85,6 @@ impl ConfigState {
     pub(crate) fn new(
         domain: &str,
         registry: Registry,
-        defaults: Defaults,
         standbys: Vec<NamedStandby>,
         bans: ServiceBans,
         file_key: Secret,
@@ -95,7 +92,6 @@ impl ConfigState {
         Self {
             site: Arc::new(build_site(&registry, &standbys, domain, bans, file_key)),
             registry,
-            defaults,
             standbys,
             bearers: Bearers::default(),
             calls: Calls::default(),

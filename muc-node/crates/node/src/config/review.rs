@@ -1,5 +1,5 @@
 //! Compares a room's declaration (its FederatedRoom object) with the stored room before the declaration is accepted.
-//! This prevents an omitted field from silently widening access or deleting messages.
+//! This prevents an omitted field from silently widening access.
 //!
 //! The leader node runs this check for every change. The code that loads a directory of manifests also runs it in
 //! advance, so that it applies either all manifests or none.
@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use jid::BareJid;
 use warren_control::{Change, Refusal, Registry};
 use warren_model::defaults::UnstatedChange;
-use warren_model::{Affiliation, Body, LoadLimits, Object, PeerRooms, Query, QueryResult, RoomConfig, RoomRows};
+use warren_model::{Affiliation, Body, LoadLimits, Object, PeerRooms, Query, QueryResult, RoomConfig, RoomRows, Seq};
 use warren_room::{ReadId, stored_config};
 
 use super::calls::Caller;
@@ -48,8 +48,8 @@ impl RoomReview {
         Some(Query::Room { jid: jid.clone(), limits: LoadLimits { messages: 0, bytes: 0, keys: 0 } })
     }
 
-    /// Compares a room's new configuration `object` with `stored`, the result of [`Self::query`]. The caller must first
-    /// fill the object's omitted fields with their defaults. `registry` supplies the configured peers.
+    /// Compares a room's new configuration `object` with `stored`, the result of [`Self::query`]. `registry` supplies
+    /// the configured peers.
     pub fn of(object: &Object, stored: &QueryResult, registry: &Registry) -> Self {
         let mut review = Self { taken: claim::refusal(object, stored), ..Self::default() };
         if review.taken.is_some() {
@@ -73,11 +73,21 @@ impl RoomReview {
         };
         review.refused = current.unstated_changes(config);
         if previous.is_some_and(|previous| {
-            RoomConfig { unset: config.unset, claim: config.claim, ..previous.clone() } == *config
+            RoomConfig { unset: config.unset, claim: config.claim, retention: config.retention, ..previous.clone() }
+                == *config
         }) {
             // The manifest equals the stored one, so an earlier Warren version must have accepted it. Turn the refusals
             // into warnings, because a refusal would stop the node from starting after an upgrade.
             review.warnings.extend(review.refused.drain(..).map(|change| kept_setting(jid.as_str(), &change)));
+        }
+        if config.unset.remote_members
+            && rows.as_deref().zip(previous).is_some_and(|(rows, previous)| trusts_peers_implicitly(rows, previous))
+        {
+            review.refused.push(UnstatedChange {
+                field: "spec.federation.remoteMembers",
+                effect: "the room would stop leaving its peers' users to their own sites, and could refuse their messages",
+                remedy: "set it to TrustPeer to keep the current setting, or to Listed to confirm the change".to_owned(),
+            });
         }
         let becomes_shareable =
             current.owners.user_created.is_some() && !current.is_retained() && config.usage.is_none();
@@ -107,11 +117,22 @@ impl RoomReview {
         if self.taken.is_some() {
             return self.taken.clone();
         }
-        let field = self.refused.first()?.field.to_owned();
-        let changes: Vec<_> = self.refused.iter().map(ToString::to_string).collect();
-        let message = format!("{}: the room already exists. {}", object.name, changes.join(". "));
-        Some(Refusal { reason: "UnstatedChange".to_owned(), message, field, holder: None })
+        refuse_unstated(&format!("{}: the room already exists.", object.name), &self.refused)
     }
+}
+
+pub(super) fn refuse_unstated(subject: &str, changes: &[UnstatedChange]) -> Option<Refusal> {
+    let field = changes.first()?.field.to_owned();
+    let changes: Vec<_> = changes.iter().map(ToString::to_string).collect();
+    let message = format!("{subject} {}", changes.join(". "));
+    Some(Refusal { reason: "UnstatedChange".to_owned(), message, field, holder: None })
+}
+
+/// Whether a federated room of release 83d0614 trusts its peers only because its stored declaration is from a release
+/// in which an omitted `remoteMembers` meant that.
+fn trusts_peers_implicitly(rows: &RoomRows, declaration: &RoomConfig) -> bool {
+    let is_federated = declaration.federation.is_some() || !rows.peerings.is_empty();
+    rows.legacy_head > Seq(0) && is_federated && declaration.predates_remote_members()
 }
 
 /// If `object` omits a setting, an existing room may keep its current value instead of taking the default. Logs a
@@ -238,7 +259,7 @@ impl ReviewQueue {
 
 #[cfg(test)]
 mod tests {
-    use warren_model::{AffiliationRow, RoomId, RoomInstance, RoomRow, Secret, Seq};
+    use warren_model::{AffiliationRow, RoomId, RoomInstance, RoomRow, Secret};
 
     use super::*;
 

@@ -10,7 +10,7 @@ use warren_model::{Body, Object, ObjectName, ObjectSummary, QueryResult, WriteId
 use warren_store::Work;
 
 use super::calls::{Caller, Outcome};
-use super::review::RoomReview;
+use super::review::{RoomReview, refuse_unstated};
 use crate::io::FIRST_NODE_WRITE_ID;
 
 /// A request to change the configuration whose write to the store has not completed.
@@ -57,6 +57,9 @@ impl PendingWrites {
         registry: &mut Registry,
     ) -> Result<Work, Outcome> {
         if let Some(refusal) = check_domain(&object, domain) {
+            return Err(Outcome::Refused(refusal));
+        }
+        if let Some(refusal) = refuse_unstated(&format!("{}:", object.name), &registry.unstated_changes(&object)) {
             return Err(Outcome::Refused(refusal));
         }
         let before = registry.get(&object.uid).cloned().map(Box::new);

@@ -310,10 +310,9 @@ impl RoomInfo {
     pub(crate) fn trusts_peers(&self) -> bool {
         match self.config.federation.as_ref().and_then(|federation| federation.remote_members) {
             Some(members) => members == RemoteMembers::TrustPeer,
-            // `remote_members` is not configured. The old Warren release 83d0614 always trusted other sites, so a room
-            // from that release keeps doing so. If the room enforced its own affiliation list after an upgrade, it
-            // would remove those sites' users and drop their undelivered messages.
-            None => self.keys.is_legacy() && self.is_declared(),
+            // Release 83d0614 always trusted other sites. Its rooms do so until a manifest states `remoteMembers`, which
+            // the node demands of their next declaration.
+            None => self.keys.is_legacy() && self.is_declared() && self.config.predates_remote_members(),
         }
     }
 
@@ -358,11 +357,10 @@ impl RoomInfo {
     pub(crate) fn remote_policy(&self, peer: &BareJid) -> RemotePolicy {
         let domain = peer.domain().as_str();
         let for_room = self.config.federation.as_ref().and_then(|federation| federation.remote.get(domain));
-        for_room
-            .or_else(|| self.policy().site_terms(domain).map(|terms| &terms.remote))
-            .or_else(|| self.site.peers.get(domain).map(|config| &config.remote))
-            .copied()
-            .unwrap_or_default()
+        let delegated = self.policy().site_terms(domain).map(|terms| &terms.remote);
+        let for_site = delegated.or_else(|| self.site.peers.get(domain).map(|config| &config.remote));
+        let for_site = for_site.copied().unwrap_or_default();
+        for_room.map_or(for_site, |policy| policy.completed_by(for_site))
     }
 
     /// Whether all occupants may see real JIDs. In presences to federated rooms, this affects only `<item/>`: the

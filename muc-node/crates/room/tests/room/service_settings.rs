@@ -1,8 +1,9 @@
 //! A user-created room follows the `archive` settings of the MucService.
 
 use std::sync::Arc;
+use std::time::Duration;
 
-use warren_model::{Retention, RoomConfig};
+use warren_model::{Retention, RoomConfig, Unset, UserCreated};
 use warren_room::{Input, NewRoom, Site, undeclared_retention, user_created_config};
 use warren_xmpp::ns;
 
@@ -71,4 +72,34 @@ fn room_of_an_earlier_release_follows_the_service_once_their_limits_are_equal() 
     assert_eq!(limit_with(&mut harness, service(5, false)), Some(100));
     assert_eq!(limit_with(&mut harness, service(100, false)), Some(100));
     assert_eq!(limit_with(&mut harness, service(5, false)), Some(5));
+}
+
+#[test]
+fn undeclared_room_keeps_only_the_limits_that_its_own_manifest_had_set() {
+    let none = Retention::default();
+    let former_default = Retention { max_age: None, max_messages: Some(10_000), max_bytes: Some(32 << 20) };
+    let year = Retention { max_age: Some(Duration::from_hours(365 * 24)), ..none };
+    let former_init = Retention { max_bytes: Some(1 << 30), ..year };
+    let declared = Unset { recorded: true, ..Unset::default() };
+    let omitted = Unset { max_messages: true, max_bytes: true, ..declared };
+    for (origin, unset, stored, expected) in [
+        ("an import", Unset::default(), former_default, none),
+        ("an import on a site from init", Unset::default(), former_init, none),
+        ("an old manifest without limits", omitted, former_default, none),
+        ("an old manifest with maxAge", omitted, Retention { max_age: year.max_age, ..former_default }, year),
+        ("an old manifest on a site from init", declared, former_init, none),
+        ("an old manifest with limits", declared, former_default, former_default),
+        ("a manifest without limits", Unset { own_retention: Some(true), ..declared }, year, none),
+        ("a manifest with limits", Unset { own_retention: Some(false), ..declared }, former_init, former_init),
+    ] {
+        let mut harness = room(Site::default(), |config| {
+            config.owners.user_created = Some(UserCreated::default());
+            config.unset = unset;
+            config.retention = stored;
+            config.history.max_age = stored.max_age;
+        });
+        limit_with(&mut harness, Site { retention: Some(none), ..Site::default() });
+        assert_eq!(harness.room.config().retention, expected, "{origin}");
+        assert_eq!(harness.room.config().history.max_age, expected.max_age, "{origin}");
+    }
 }

@@ -69,7 +69,6 @@ impl Model {
                 let listed = self.rooms(domain, None, usize::MAX).into_iter();
                 QueryResult::Rooms(listed.filter(|summary| summary.id == *room).collect())
             }
-            Query::Defaults => QueryResult::Defaults(warren_model::Defaults::default()),
             Query::Recoveries => QueryResult::Recoveries(self.recoveries.values().cloned().collect()),
             Query::SharedRooms { domain, sites, after, max } => {
                 QueryResult::SharedRooms(self.shared_rooms(domain, sites, after, *max))

@@ -54,7 +54,6 @@ pub use self::pool::MAX_NODE_CONNECTIONS;
 pub(crate) use self::pool::Workload;
 use self::schema::SchemaState;
 use self::session::{Connection, PgError, Target, with_wire};
-use crate::migration::log_defaults;
 use crate::sql::Shim;
 use crate::{Backend, CommitError, Incarnation, Ownership, Query, QueryResult, Reader, Resolved, StoreError, Work};
 
@@ -183,8 +182,7 @@ impl Postgres {
             SchemaState::Ready | SchemaState::Outdated(_) | SchemaState::Empty => {}
             SchemaState::Refused(error) => return Err(error),
         }
-        let mut reads = PostgresReader::pooled(&target);
-        log_defaults(&mut reads)?;
+        let reads = PostgresReader::pooled(&target);
         Ok(Self { target, writer, reads })
     }
 

@@ -15,7 +15,7 @@ use super::predecessors::{self, Heartbeat};
 use super::session::{Call, PgError, Wire};
 use super::write::{begin, end};
 use crate::StoreError;
-use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, initial_defaults, legacy_rooms};
+use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, legacy_rooms};
 use crate::sql::{Columns, Shim};
 
 /// The version of the mapping from rooms to shards (`Shard::of`).
@@ -43,10 +43,7 @@ const STEPS: &[Step] = &[
     Step::new("add peer maintenance windows", AWAY)
         .with_shims(&[Shim::Column { table: "peering", expression: "CAST(0 AS int8) AS away_until" }]),
     Step::new("add rotating dialback secrets", DIALBACK),
-    Step::new("record the manifest defaults", DEFAULTS).with_shims(&[Shim::Table {
-        table: "defaults",
-        query: initial_defaults!("body::json #> '{Service,room_creation}' IS NULL"),
-    }]),
+    migration::RECORD_DEFAULTS,
     Step::new("record which messages have short ids", LEGACY_ROOMS)
         .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
     Step::new("keep unconfirmed deliveries", LEGACY_UNDELIVERED),
@@ -81,6 +78,7 @@ const STEPS: &[Step] = &[
     Step::new("count the daily traffic of links", crate::accounts::fleet::LINK_USAGE),
     Step::new("add batches of read positions, and the nodes' connections", BATCHES_AND_CONNECTIONS),
     Step::protocol(1, PROTOCOL_1),
+    migration::FORGET_DEFAULTS,
 ];
 
 fn latest_schema() -> u32 {
@@ -364,13 +362,6 @@ INSERT INTO dialback SELECT 1, secret, 0 FROM service WHERE secret IS NOT NULL O
 /// The domain of the service that owns the database.
 const SERVICE: &str =
     r#"CREATE TABLE IF NOT EXISTS service (one bool PRIMARY KEY CHECK (one), domain text COLLATE "C" NOT NULL)"#;
-
-const DEFAULTS: &str = concat!(
-    "CREATE TABLE IF NOT EXISTS defaults (one bool PRIMARY KEY CHECK (one), body text NOT NULL);
-     INSERT INTO defaults SELECT true, body FROM (",
-    initial_defaults!("body::json #> '{Service,room_creation}' IS NULL"),
-    ") AS initial ON CONFLICT DO NOTHING"
-);
 
 // For each room, the last log position that release 83d0614 wrote. Messages up to there keep that release's shorter
 // ids.

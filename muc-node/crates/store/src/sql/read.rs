@@ -6,8 +6,8 @@ use std::sync::LazyLock;
 use jid::BareJid;
 use warren_model::query::Trimmed;
 use warren_model::{
-    AffiliationRow, Defaults, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow,
-    RecordRow, RoomId, RoomRow, RoomRows, Routed, Seq, UnixMs,
+    AffiliationRow, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow, RecordRow,
+    RoomId, RoomRow, RoomRows, Routed, Seq, UnixMs,
 };
 
 use super::tables::Table;
@@ -89,7 +89,6 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
             files::decode(query, db.select(statements.collect())?.into_iter().skip(1))?
         }
         Query::Objects => QueryResult::Objects(objects(db)?),
-        Query::Defaults => QueryResult::Defaults(defaults(db)?),
         Query::Recoveries => QueryResult::Recoveries(select_all(db, site_recovery::select(), site_recovery::read)?),
         Query::SharedRooms { domain, sites, after, max } => {
             QueryResult::SharedRooms(select_all(db, site_recovery::shared_rooms(domain, sites, after, *max), address)?)
@@ -386,12 +385,6 @@ fn room_summary(c: &mut Columns) -> Result<RoomSummary, Corrupt> {
     let declared = c.get::<Option<String>>()?.map(|text| serde_json::from_str(&text)).transpose();
     let declared = declared.map_err(|error| Corrupt(format!("the retention of {jid}: {error}")))?;
     Ok(RoomSummary { id, jid, config, declared })
-}
-
-fn defaults<D: Database>(db: &mut D) -> Result<Defaults, D::Error> {
-    let body = select_all(db, plain("SELECT body FROM defaults"), Columns::get::<String>)?.pop();
-    let body = body.ok_or_else(|| Corrupt("the table defaults is empty".to_owned()))?;
-    Ok(serde_json::from_str(&body).map_err(|error| Corrupt(format!("the recorded defaults: {error}")))?)
 }
 
 fn object(c: &mut Columns) -> Result<Object, Corrupt> {

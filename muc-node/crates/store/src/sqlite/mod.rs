@@ -24,7 +24,6 @@ use warren_model::{Batch, Lane, Path, UnixMs};
 pub(crate) use self::accounts::SqliteAccounts;
 use self::lock::{Lock, create_private};
 use self::write::{SqlError, describe};
-use crate::migration::log_defaults;
 use crate::sql::Shim;
 use crate::{Backend, CommitError, Incarnation, Ownership, Query, QueryResult, Reader, Resolved, StoreError, Work};
 
@@ -188,8 +187,7 @@ impl Sqlite {
             return Err(StoreError::Unreadable { path: connector.path.clone(), why });
         }
         drop(conn);
-        let (writer, mut reads) = (Some(connector.writer()?), connector.reader()?);
-        log_defaults(&mut reads)?;
+        let (writer, reads) = (Some(connector.writer()?), connector.reader()?);
         Ok(Self { connector, writer, reads })
     }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
 use crate::StoreError;
-use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, initial_defaults, legacy_rooms};
+use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, legacy_rooms};
 use crate::sql::Shim;
 
 /// The `application_id` that identifies a Warren store: "Wrrn" in ASCII.
@@ -32,10 +32,7 @@ const STEPS: &[Step] = &[
     }]),
     Step::new("add peer maintenance windows", AWAY)
         .with_shims(&[Shim::Column { table: "peering", expression: "0 AS away_until" }]),
-    Step::new("record the manifest defaults", DEFAULTS).with_shims(&[Shim::Table {
-        table: "defaults",
-        query: initial_defaults!("json_extract(body, '$.Service.room_creation') IS NULL"),
-    }]),
+    migration::RECORD_DEFAULTS,
     Step::new("record which messages have short ids", LEGACY_ROOMS)
         .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
     Step::new("add tombstones of destroyed rooms", TOMBSTONES).with_shims(&[crate::sql::tombstone::SHIM]),
@@ -69,6 +66,7 @@ const STEPS: &[Step] = &[
     Step::new("count the daily traffic of links", crate::accounts::fleet::LINK_USAGE),
     // A node refuses any newer schema, and the lock keeps two nodes apart.
     Step::protocol(1, ""),
+    migration::FORGET_DEFAULTS,
 ];
 
 /// Returns the schema version after all `STEPS`.
@@ -296,13 +294,6 @@ CREATE TABLE undelivered (
     PRIMARY KEY (room, remote)
 ) WITHOUT ROWID;
 ";
-
-const DEFAULTS: &str = concat!(
-    "CREATE TABLE IF NOT EXISTS defaults (one INTEGER PRIMARY KEY CHECK (one = 1), body TEXT NOT NULL);
-     INSERT OR IGNORE INTO defaults SELECT 1, body FROM (",
-    initial_defaults!("json_extract(body, '$.Service.room_creation') IS NULL"),
-    ");"
-);
 
 const LEGACY_ROOMS: &str = concat!(
     "CREATE TABLE IF NOT EXISTS legacy_room (
