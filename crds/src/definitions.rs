@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{CustomResourceDefinition, JSON};
+use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
+    CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray,
+};
 use kube::CustomResourceExt;
 use serde_json::Value;
 
@@ -11,7 +13,7 @@ use crate::validate::admission;
 use crate::{FederatedRoom, FederationPeer, MucService, STABLE_VERSION};
 
 /// Returns the CustomResourceDefinitions of the three kinds. Both versions have one schema, so they need no conversion
-/// webhook.
+/// webhook. `v1` comes first, and only it has descriptions, because a client-side apply limits a definition's size.
 pub fn crds() -> [CustomResourceDefinition; 3] {
     derived_crds().map(|mut crd| {
         add_admission_rules(&mut crd);
@@ -23,9 +25,20 @@ pub fn crds() -> [CustomResourceDefinition; 3] {
         let mut stable = crd.spec.versions[0].clone();
         STABLE_VERSION.clone_into(&mut stable.name);
         stable.storage = false;
-        crd.spec.versions.push(stable);
+        if let Some(schema) = crd.spec.versions[0].schema.as_mut().and_then(|it| it.open_api_v3_schema.as_mut()) {
+            remove_descriptions(schema);
+        }
+        crd.spec.versions.insert(0, stable);
         crd
     })
+}
+
+fn remove_descriptions(schema: &mut JSONSchemaProps) {
+    schema.description = None;
+    schema.properties.iter_mut().flat_map(|properties| properties.values_mut()).for_each(remove_descriptions);
+    if let Some(JSONSchemaPropsOrArray::Schema(item)) = &mut schema.items {
+        remove_descriptions(item);
+    }
 }
 
 /// Returns the expressions of the CEL rules that repeat checks of the validator.

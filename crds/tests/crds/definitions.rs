@@ -6,6 +6,7 @@ use std::process::Command;
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
     JSONSchemaProps, JSONSchemaPropsOrArray, JSONSchemaPropsOrBool,
 };
+use serde_json::{Value, json};
 
 #[test]
 fn the_checked_in_yaml_is_current() {
@@ -28,11 +29,18 @@ fn the_checked_in_yaml_is_current() {
 #[test]
 fn v1_is_served_with_the_schema_of_the_storage_version() {
     for crd in warren_crds::crds() {
-        let [stored, stable] = &crd.spec.versions[..] else { panic!("{} needs two versions", crd.spec.names.kind) };
+        let [stable, stored] = &crd.spec.versions[..] else { panic!("{} needs two versions", crd.spec.names.kind) };
         assert_eq!((&*stored.name, stored.served, stored.storage), ("v1alpha1", true, true));
         assert_eq!((&*stable.name, stable.served, stable.storage), ("v1", true, false));
-        assert!(stored.schema == stable.schema && crd.spec.conversion.is_none());
+        assert!(json!(stored.schema) == without_descriptions(json!(stable.schema)) && crd.spec.conversion.is_none());
     }
+}
+
+/// A field that is called `description` has an object as its schema, and stays.
+fn without_descriptions(value: Value) -> Value {
+    let Value::Object(entries) = value else { return value };
+    let kept = entries.into_iter().filter(|(key, value)| key != "description" || !value.is_string());
+    kept.map(|(key, value)| (key, without_descriptions(value))).collect()
 }
 
 /// A client-side apply stores the object in an annotation, as JSON in which Go escapes `<`, `>` and `&`.
@@ -120,7 +128,7 @@ fn every_field_is_documented_and_bounded() {
 /// in docs/reference/limits.md.
 #[test]
 fn limits_are_the_same_in_model_api_and_docs() {
-    let Ok(serde_json::Value::Object(model)) = serde_json::to_value(warren_model::ServiceLimits::default()) else {
+    let Ok(Value::Object(model)) = serde_json::to_value(warren_model::ServiceLimits::default()) else {
         panic!("the limits must serialise as an object")
     };
     let crds = warren_crds::crds();

@@ -16,9 +16,7 @@ pub fn interface(root: &Path) -> Map<String, Value> {
         let definition = &yaml(&path)["spec"];
         parts.insert(definition["names"]["kind"].as_str().unwrap().to_owned(), crd(definition));
     }
-    // The first release had no charts.
-    let charts = Some(root.join("charts")).filter(|charts| charts.exists());
-    for (name, chart) in charts.iter().flat_map(|charts| entries(charts)).filter(|(_, chart)| chart.is_dir()) {
+    for (name, chart) in entries(&root.join("charts")).into_iter().filter(|(_, chart)| chart.is_dir()) {
         let schema = serde_json::from_str(&read(&chart.join("values.schema.json"))).unwrap();
         let values = helm_defaults(&yaml(&chart.join("values.yaml")));
         parts.insert(format!("charts/{name}"), object([("schema", schema), ("values", values)]));
@@ -32,7 +30,10 @@ fn crd(definition: &Value) -> Value {
     let served = list(&definition["versions"]).into_iter().filter(|version| version["served"] == true);
     let versions = served.map(|mut version| {
         let mut schema = version["schema"]["openAPIV3Schema"].take();
-        add_documented_defaults(&mut schema);
+        // The other version has the same fields, without descriptions.
+        if version["name"] == warren_crds::STABLE_VERSION {
+            add_documented_defaults(&mut schema);
+        }
         let columns = list(&version["additionalPrinterColumns"]);
         let columns = columns.iter().map(|column| (text(&column["name"]), json!({"const": column["jsonPath"]})));
         let subresources = version["subresources"].as_object().cloned().unwrap_or_default();
@@ -110,14 +111,10 @@ mod tests {
     fn edits_of_a_crd_are_detected() {
         for (old, new, expected) in [
             ("- froom", "- room", "FederatedRoom.shortNames.froom: removed"),
-            ("served: true", "served: false", "FederatedRoom.v1alpha1: removed"),
-            ("name: JID", "name: Address", "FederatedRoom.v1alpha1.(columns).JID: removed"),
-            (
-                "default: Retain",
-                "default: Destroy",
-                "FederatedRoom.v1alpha1.spec.deletionPolicy: default Retain -> Destroy",
-            ),
-            ("Default 50.", "Default 20.", "FederatedRoom.v1alpha1.spec.config.history.maxMessages: default 50 -> 20"),
+            ("served: true", "served: false", "FederatedRoom.v1: removed"),
+            ("name: JID", "name: Address", "FederatedRoom.v1.(columns).JID: removed"),
+            ("default: Retain", "default: Destroy", "FederatedRoom.v1.spec.deletionPolicy: default Retain -> Destroy"),
+            ("Default 50.", "Default 20.", "FederatedRoom.v1.spec.config.history.maxMessages: default 50 -> 20"),
         ] {
             assert_eq!(changes_after("crds/yaml/federatedrooms.yaml", old, new), [expected]);
         }
