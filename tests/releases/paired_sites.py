@@ -125,6 +125,7 @@ class Site:
         self.store = store.url(name)
         self.ports = {listener: reserve_port() for listener in ("s2s", "c2s", "http")}
         self.url = f"http://127.0.0.1:{self.ports['http']}"
+        self.flags: list[str] = []
 
     def room(self, localpart: str) -> str:
         return f"{localpart}@rooms.{self.domain}"
@@ -176,7 +177,7 @@ class Site:
                     "--mesh-plaintext",
                 ]
             with subprocess.Popen(
-                [self.binary, "serve", "--log=error", *flags]
+                [self.binary, "serve", "--log=error", *flags, *self.flags]
             ) as node:
                 try:
                     wait(

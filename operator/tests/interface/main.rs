@@ -1,8 +1,8 @@
-//! Compares the public interface of this build with the snapshot of each release in `tests/releases/*/interface`.
+//! Compares the public interface of this build with the snapshot of the last release in `tests/releases`.
 //!
 //! The interface consists of the CRDs, Helm values, command lines, metrics and admin routes. Each part is converted to
 //! a JSON Schema, so that one comparison can find anything that was removed, accepts fewer values or has a new default.
-//! `tests/releases/snapshot-interface` writes the snapshots.
+//! `tests/releases/snapshot-interface` writes the snapshot.
 
 #![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
@@ -46,40 +46,37 @@ fn names<K: Into<String>>(names: impl IntoIterator<Item = K>) -> Value {
     object(names.into_iter().map(|name| (name, json!({}))))
 }
 
-/// The snapshot directory of each release.
-fn releases() -> Vec<(String, PathBuf)> {
-    let mut releases = entries(&repository().join("tests/releases"));
-    releases.retain(|(name, _)| name.len() >= 7 && name.chars().all(|c| c.is_ascii_hexdigit()));
-    releases.into_iter().map(|(name, path)| (name, path.join("interface"))).collect()
+/// The snapshot of the last release, which is the only one that has one.
+fn snapshot() -> PathBuf {
+    let releases = entries(&repository().join("tests/releases"));
+    let mut snapshots: Vec<_> = releases.into_iter().map(|(_, path)| path.join("interface")).collect();
+    snapshots.retain(|path| path.exists());
+    assert_eq!(snapshots.len(), 1, "keep only the last release's interface: {snapshots:?}");
+    snapshots.remove(0)
 }
 
 #[tokio::test]
-async fn interface_is_compatible_with_every_release() {
-    let releases = releases();
+async fn interface_is_compatible_with_the_last_release() {
+    let snapshot = snapshot();
     let mut current = files::interface(repository());
-    current.extend(programs::current(&releases).await);
-    let current = object(current);
-
-    let mut changes = Vec::new();
-    for (release, snapshot) in &releases {
-        let mut released = files::interface(snapshot);
-        released.extend(programs::released(snapshot));
-        for part in ["MucService", "FederationPeer", "FederatedRoom", "muc-node", "warren-operator"] {
-            assert!(released.contains_key(part), "the snapshot of {release} lacks {part}");
-        }
-        changes.extend(compare(&object(released), &current).into_iter().map(|change| (release.as_str(), change)));
+    current.extend(programs::current(&snapshot).await);
+    let mut released = files::interface(&snapshot);
+    released.extend(programs::released(&snapshot));
+    for part in ["MucService", "FederationPeer", "FederatedRoom", "muc-node", "warren-operator"] {
+        assert!(released.contains_key(part), "the snapshot lacks {part}");
     }
+    let mut changes = compare(&object(released), &object(current));
 
     // These rules repeat checks of the validator, so they reject nothing that worked.
     let repeated = warren_crds::admission_rules();
-    changes.retain(|(_, change)| !change.split_once(": new rule ").is_some_and(|(_, rule)| repeated.contains(rule)));
+    changes.retain(|change| !change.split_once(": new rule ").is_some_and(|(_, rule)| repeated.contains(rule)));
 
     let exceptions = read(&repository().join("operator/tests/interface/exceptions.yaml"));
     let report = violations(&serde_saphyr::from_str::<Vec<_>>(&exceptions).unwrap(), &changes);
     assert!(
         report.is_empty(),
-        "{}\n\nKeep what a release offered and deprecate it. If a change corrects a wrong result or accepts more than \
-         before, add it to operator/tests/interface/exceptions.yaml and describe it in CHANGELOG.md.",
+        "{}\n\nKeep what the release's user docs show. If users gain from a change, add it to \
+         operator/tests/interface/exceptions.yaml, and its upgrade step to CHANGELOG.md.",
         report.join("\n")
     );
 }

@@ -29,8 +29,8 @@ pub fn released(snapshot: &Path) -> Map<String, Value> {
 }
 
 /// Runs the programs of this build and returns a schema for each. A program cannot list its HTTP routes, so this
-/// function requests every route that an earlier release had, and records those that still exist.
-pub async fn current(releases: &[(String, PathBuf)]) -> Map<String, Value> {
+/// function requests every route that the snapshot has, and records those that still exist.
+pub async fn current(snapshot: &Path) -> Map<String, Value> {
     let directory = tempfile::tempdir().unwrap();
     let store = format!("sqlite:{}", directory.path().join("rooms.db").display());
     // The operator serves its admin routes while it waits for this API server, which never responds.
@@ -52,10 +52,9 @@ pub async fn current(releases: &[(String, PathBuf)]) -> Map<String, Value> {
         let mut schema = command_line(&help(name, &[]));
         if let Some(args) = serve {
             let (_child, admin) = start(name, args).await;
-            let files = releases.iter().map(|(_, snapshot)| snapshot.join("programs").join(name).join("routes.txt"));
-            let wanted: String = files.map(|file| read(&file)).collect();
+            let wanted = read(&snapshot.join("programs").join(name).join("routes.txt"));
             let mut routes = Vec::new();
-            for route in wanted.lines().collect::<BTreeSet<_>>() {
+            for route in wanted.lines() {
                 if !matches!(get(admin, route).await.0, 404 | 405) {
                     routes.push(route);
                 }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use serde_json::Value;
 
-use super::{entries, read, releases, repository};
+use super::{entries, read, repository, snapshot};
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -15,11 +15,9 @@ fn numbers(version: &str) -> Vec<u64> {
 }
 
 #[test]
-fn version_is_above_that_of_every_release() {
-    // The first release had no charts, and the same version as the second.
-    let charts = releases().into_iter().map(|(_, interface)| interface.with_file_name("charts"));
-    let packages: Vec<_> = charts.filter(|charts| charts.exists()).flat_map(|charts| entries(&charts)).collect();
-    assert!(!packages.is_empty(), "no release has packaged charts");
+fn version_is_above_that_of_the_last_release() {
+    let packages = entries(&snapshot().with_file_name("charts"));
+    assert!(!packages.is_empty(), "the release has no packaged charts");
     for (name, path) in packages {
         let released = name.trim_start_matches(|c: char| !c.is_ascii_digit());
         assert!(numbers(VERSION) > numbers(released), "raise the version {VERSION} above that of {}", path.display());

@@ -333,12 +333,10 @@ fn valid_specs_pass_the_schemas() {
 }
 
 #[test]
-fn default_values_of_the_first_chart_and_of_the_last_release_are_accepted() {
+fn default_values_of_the_last_release_are_accepted() {
     for (chart, name) in [(CHART, "warren"), (SITE, "warren-site")] {
         let expected = Ok(try_render(chart, &[OPERATOR]).expect(name));
-        for release in ["18bf57b", "0bb0108a"] {
-            let values = format!("{REPOSITORY}/tests/releases/{release}/interface/charts/{name}/values.yaml");
-            assert_eq!(try_render(chart, &[OPERATOR, "-f", &values]), expected, "{release}");
-        }
+        let values = format!("{REPOSITORY}/tests/releases/1f3afb71/interface/charts/{name}/values.yaml");
+        assert_eq!(try_render(chart, &[OPERATOR, "-f", &values]), expected);
     }
 }

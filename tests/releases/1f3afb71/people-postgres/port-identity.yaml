@@ -1,0 +1,6 @@
+# The identity of rooms.port.fleet.example. Whoever has this file can act as that site.
+apiVersion: v1
+kind: Secret
+metadata: {name: site-identity, namespace: "default"}
+stringData:
+  identity: warren-identity1.Chhyb29tcy5wb3J0LmZsZWV0LmV4YW1wbGUSIDQxcwcANhGIbfhbJLCKy4MVzF9Qyfvat2oy5h2sAqhbGnYKPgoQwnefPg6cyNeP6-mU6aM8ohIg-Gd2QP2qfRGaNi4p9sIgkbh2KX-TOnpKktAEIHewWPAYASIGydWjqq40Ehhyb29tcy5ib2F0LmZsZWV0LmV4YW1wbGUoATgBQgQAAAAAehD4Z3ZA_ap9EZo2Lin2wiCRGkwKFAoQbpdNFmLxAsrXZecjC6d8oygBEhhyb29tcy5zb2xkLmZsZWV0LmV4YW1wbGUoATgBQgQAAAAAehDXkblmkrcAFWCkA3h2Gsbo.cd778f53

@@ -1,0 +1,6 @@
+# The identity of rooms.port.fleet.example. Whoever has this file can act as that site.
+apiVersion: v1
+kind: Secret
+metadata: {name: site-identity, namespace: "default"}
+stringData:
+  identity: warren-identity1.Chhyb29tcy5wb3J0LmZsZWV0LmV4YW1wbGUSIFOmHNn7Vz1WMRlMdv1VSTWp0V1WjL33LzbXonpEm9niGnYKPgoQVyI8eUlgMSYta200ISWSXRIg52vP4b42DhpFVWCCWSggAkc1tBGR4tf75hX6H9GzrF4YASIG0oWZqq40Ehhyb29tcy5ib2F0LmZsZWV0LmV4YW1wbGUoATgBQgQAAAAAehDna8_hvjYOGkVVYIJZKCACGkwKFAoQ5FrvkGvFGabagtqgqj956igBEhhyb29tcy5zb2xkLmZsZWV0LmV4YW1wbGUoATgBQgQAAAAAehBVjH59lZJeGBiCpkwqOSrg.b35bbc67

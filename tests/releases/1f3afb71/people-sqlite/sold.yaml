@@ -1,0 +1,68 @@
+# After an edit, run: muc-node reload
+apiVersion: warren.chat/v1alpha1
+kind: MucService
+metadata: {name: chat}
+spec:
+  domain: rooms.sold.fleet.example
+  homeDomains: ["sold.fleet.example"]
+  # The users of all sites see this name instead of the domain.
+  # displayName: Head office
+  archive: {maxMessages: 0, maxBytes: 1Gi}
+  # Files are stored in the database, so keep their quota below half of the disk.
+  files: {enabled: true, maxFileBytes: 100Mi, siteQuotaBytes: 4Gi, guestUploads: true}
+  # Other sites connect to port 5269.
+  transport:
+    s2s: {}
+  limits: {messagesPerSecond: 1000}
+  clients:
+    domain: "sold.fleet.example"
+    # Browsers must use exactly this address.
+    publicUrl: "http://127.0.0.1:5280"
+    requireTls: false
+    # Users pick the people to invite from a list.
+    listAccounts: true
+    # Web Push needs the Internet. Without it, add your own server: ntfy: {url: "http://ntfy.example.org"}
+    notifications: {webPush: true}
+    # Guests need a link from an administrator.
+    guests: Invited
+    # The members of this group own the site's rooms, and manage accounts at /admin.
+    adminGroup: admins
+    # The link that `init` printed. You can delete this line after its use.
+    firstAdminLink: {tokenSha256: "aebeb0d63d5908a636154e34d3b487337c5c444c54cc1154564d8c1a7f3ab22c", expires: "2027-01-06T09:55:15Z"}
+---
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: hub-pairing
+  namespace: default
+stringData:
+  secret: IBEK89D1vIXqmwD31_c9nEBSSWx4mMy8
+---
+apiVersion: warren.chat/v1alpha1
+kind: FederationPeer
+metadata:
+  name: hub
+  namespace: default
+spec:
+  acceptsStandby: true
+  auth:
+    pairing:
+      hubKeySha256: 64ce8f2274ebf6ad14af58b5e1ceed32bdf01c31145b1e6b72ecc812348d2f69
+      secretRef:
+        key: secret
+        name: hub-pairing
+  domain: rooms.port.fleet.example
+  endpoints:
+  - host: "127.0.0.1"
+    port: 5269
+  profile: Auto
+  remoteOwners: true
+  sharesPeople: true
+  sharesPublicRooms: true
+  sharesUserRooms: true
+  subscribe: true
+  vouch:
+    any: true
+  timers: {retry: 1s}
+  backlog: {maxAge: 3650d}
