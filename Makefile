@@ -12,7 +12,8 @@ MINUTES ?= 5
 TREES   ?= 300
 BACKLOG ?= 100000
 MESSAGES ?= 100000
-RELEASE ?= 0bb0108a
+# The last release.
+RELEASE := 1f3afb71
 IP_FAMILY ?= ipv4
 FLAGS    = --profile $(PROFILE) --locked
 TARGET  := $(or $(CARGO_TARGET_DIR),target)
@@ -110,10 +111,10 @@ test-system: deps browser cluster-tools $(if $(ONLY)$(NIGHTLY),,test-web-client)
 test-nightly:    ## Tests: Run the stages of the nightly workflow at a reduced size (as root; ONLY="sim soak", FULL_SIZE=1)
 	@./tests/scripts/nightly $(ONLY)
 
-test-offline: deps cluster-tools ## Tests: Follow docs/offline.md without a route out, on machines and on pods, with an upgrade from 0.4.0 (as root)
+test-offline: deps cluster-tools ## Tests: Follow docs/offline.md without a route out, on machines and on pods, with an upgrade from the last release (as root)
 	@./tests/install-servers $(NODE_PACKAGES) docker-registry skopeo zstd
 	$(BUILD)
-	before=$$(./tests/scripts/build-release 0bb0108a --all) && ./tests/scripts/offline-releases $(OUT) "$$before" $(abspath $(TARGET))/offline
+	before=$$(./tests/scripts/build-release $(RELEASE) --all) && ./tests/scripts/offline-releases $(OUT) "$$before" $(abspath $(TARGET))/offline
 	WARREN_RELEASES=$(abspath $(TARGET))/offline $(TEST) --test node --test cluster -- --ignored --nocapture offline::
 
 test-arm64: deps ## Tests: Build a release for arm64, and pair it under qemu-user with this machine's build (as root, on x86-64)
@@ -123,21 +124,13 @@ test-arm64: deps ## Tests: Build a release for arm64, and pair it under qemu-use
 	$(MAKE) release ARCH=arm64 PROFILE=$(or $(ARM64_PROFILE),quick) DIST=$(TARGET)/arm64
 	WARREN_RELEASES=$(abspath $(TARGET))/arm64 $(TEST) --test node -- --ignored --nocapture arm64::
 
-# The upgrade tests that do not apply to each release.
-SKIP_0bb0108a := on_18bf57b on_e68484c4:: on_f0494a09:: on_0ec4aad4::
-SKIP_0ec4aad4 := on_18bf57b on_e68484c4:: on_f0494a09:: since_0bb0108a::
-SKIP_f0494a09 := on_18bf57b on_e68484c4:: since_0ec4aad4:: on_0ec4aad4:: since_0bb0108a::
-SKIP_e68484c4 := on_18bf57b on_f0494a09:: since_f0494a09:: since_0ec4aad4:: on_0ec4aad4:: since_0bb0108a::
-SKIP_18bf57b  := on_e68484c4:: on_f0494a09:: since_e68484c4:: since_f0494a09:: since_0ec4aad4:: on_0ec4aad4:: since_0bb0108a::
-
 release-build:
 	@[ -n "$$WARREN_PREVIOUS_BINARY" ] || ./tests/scripts/build-release $(RELEASE)
 
-test-upgrade: deps ## Compatibility: Test a rolling upgrade from RELEASE (0bb0108a, 0ec4aad4, f0494a09, e68484c4 or 18bf57b) and federation with it; builds that commit unless WARREN_PREVIOUS_BINARY is set
-	$(if $(SKIP_$(RELEASE)),,$(error RELEASE must be 0bb0108a, 0ec4aad4, f0494a09, e68484c4 or 18bf57b))
+test-upgrade: deps ## Compatibility: Run the last release beside this build, as a node and as a peer, and upgrade it; builds it unless WARREN_PREVIOUS_BINARY is set
 	$(BUILD)
 	previous=$${WARREN_PREVIOUS_BINARY:-$$(./tests/scripts/build-release $(RELEASE))} && WARREN_PREVIOUS_BINARY=$$previous \
-	  $(TEST) --test node -- --ignored releases::system:: $(addprefix --skip ,$(SKIP_$(RELEASE)))
+	  $(TEST) --test node -- --ignored releases::
 
 # tests/cluster/README.md describes the capabilities.
 KIND_CAPABILITIES := crd,rbac,lease,gc,pods
@@ -245,7 +238,7 @@ bench-link: sites-bench-build ## Benchmarks: Measure bytes and delays over shape
 	@./tests/install-servers iproute2 libfaketime ngircd $(if $(filter peers,$(ONLY)),python3-venv)
 	$(if $(filter peers,$(ONLY)),SYNAPSE_PYTHON=$$(./tests/scripts/install-synapse) && export SYNAPSE_PYTHON &&) $(OUT)/warren-bench $(or $(ONLY),link)
 
-bench-previous: sites-bench-build ## Benchmarks: Compare the CPU time and the bytes of a message between sites with RELEASE; builds it and HEAD without optimisation
+bench-previous: sites-bench-build ## Benchmarks: Compare the CPU time and the bytes of a message between sites with the last release; builds it and HEAD without optimisation
 	head=$$(./tests/scripts/build-release $$(git rev-parse --short HEAD)) && previous=$$(./tests/scripts/build-release $(RELEASE)) && \
 	  WARREN_TEST_BINARY=$$head WARREN_PREVIOUS_BINARY=$$previous $(OUT)/warren-bench previous
 

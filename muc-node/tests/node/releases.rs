@@ -4,6 +4,7 @@
 mod audited;
 mod clients;
 mod defaults;
+mod equal;
 mod fixture;
 mod listeners;
 mod network;
@@ -15,9 +16,9 @@ mod upgraded;
 
 use rusqlite::Connection;
 use warren_store::{Options, Sqlite};
-use warren_testkit::node::binary;
 
 use self::audited::AuditedFixture;
+use self::equal::EqualFixture;
 use self::fixture::{Fixture, directories, is_since_0ec4aad4};
 use self::paired::PairedFixture;
 use self::people::PeopleFixture;
@@ -55,13 +56,13 @@ async fn stores_of_later_releases_keep_their_data_ids_and_access_rules() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn paired_stores_of_f0494a09_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
-    PairedFixture::check("f0494a09/paired-sqlite", [binary()?; 2]).await
+    PairedFixture::check("f0494a09/paired-sqlite").await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn paired_stores_of_later_releases_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
     for name in directories("paired-sqlite", is_since_0ec4aad4) {
-        PairedFixture::check(&name, [binary()?; 2]).await?;
+        PairedFixture::check(&name).await?;
     }
     Ok(())
 }
@@ -69,7 +70,7 @@ async fn paired_stores_of_later_releases_keep_their_data_and_finish_their_transf
 #[tokio::test]
 async fn released_stores_keep_their_people_notifications_and_revocations() -> anyhow::Result<()> {
     for name in directories("people-sqlite", is_since_0ec4aad4) {
-        PeopleFixture::restore(&name, [binary()?; 2]).await?.check().await?;
+        PeopleFixture::restore(&name).await?.check().await?;
     }
     Ok(())
 }
@@ -77,20 +78,28 @@ async fn released_stores_keep_their_people_notifications_and_revocations() -> an
 #[tokio::test]
 async fn released_stores_keep_their_webhooks_and_continue_their_audit() -> anyhow::Result<()> {
     for name in directories("audited-sqlite", |_| true) {
-        AuditedFixture::check(&name, [binary()?; 2]).await?;
+        AuditedFixture::check(&name).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn released_stores_of_equal_sites_keep_their_backlog_files_and_alerts() -> anyhow::Result<()> {
+    for name in directories("equal-sqlite", |_| true) {
+        EqualFixture::check(&name).await?;
     }
     Ok(())
 }
 
 #[tokio::test]
 async fn first_audit_after_an_upgrade_fetches_no_earlier_message_and_notifies_nobody() -> anyhow::Result<()> {
-    PeopleFixture::restore("0ec4aad4/people-sqlite", [binary()?; 2]).await?.check_first_audit().await
+    PeopleFixture::restore("0ec4aad4/people-sqlite").await?.check_first_audit().await
 }
 
 #[tokio::test]
 async fn released_identity_rebuilds_a_hub_that_recovers_and_refuses_a_revoked_ship() -> anyhow::Result<()> {
     for name in directories("people-sqlite", is_since_0ec4aad4) {
-        PeopleFixture::restore(&name, [binary()?; 2]).await?.check_rebuilt_hub().await?;
+        PeopleFixture::restore(&name).await?.check_rebuilt_hub().await?;
     }
     Ok(())
 }

@@ -6,7 +6,6 @@ use std::fs;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use warren_test_postgres::Server;
-use warren_testkit::node::binary;
 use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::fixture::{load_dump, root};
@@ -25,24 +24,22 @@ pub struct AuditedFixture {
 }
 
 impl AuditedFixture {
-    /// Checks one fixture, with the given programs as the hub and the ship.
-    pub async fn check(name: &str, binaries: [&'static str; 2]) -> Result<()> {
-        println!("{name} on {binaries:?}");
-        Self::restore(name, binaries).await?.run_checks().await
+    pub async fn check(name: &str) -> Result<()> {
+        println!("{name}");
+        Self::restore(name).await?.run_checks().await
     }
 
-    async fn restore(name: &str, binaries: [&'static str; 2]) -> Result<Self> {
+    async fn restore(name: &str) -> Result<Self> {
         let read = |file: &str| fs::read_to_string(root().join(name).join(file));
         let expected: Value = serde_json::from_str(&read("audited.json")?)?;
         let mut fleet = Fleet::of([Site::empty("base.fleet.example").await, Site::empty("camp.fleet.example").await]);
         fleet.cut(HUB, SHIP);
         let port = fleet.links[&(SHIP, HUB)].port();
-        for (site, binary) in fleet.sites.iter_mut().zip(binaries) {
+        for site in &mut fleet.sites {
             let manifests = read(&format!("{}.yaml", site.name()))?.replace("http://127.0.0.1:5280", &site.url(""));
             site.write("site.yaml", &manifests.replace("port: 5269", &format!("port: {port}")));
             let dump = read(&format!("{}.sql", site.name()))?.replace("\"port\":5269", &format!("\"port\":{port}"));
             site.store = load_dump(name, &dump, &site.path("rooms.db"));
-            site.binary = binary;
             text(&expected["password"]).clone_into(&mut site.password);
         }
         Ok(Self { expected, fleet })
@@ -61,11 +58,7 @@ impl AuditedFixture {
         self.check_repair().await?;
         self.check_owed_messages().await;
         self.check_retraction().await?;
-        // A hub of 0.4.0 keeps sharing these rooms.
-        if self.fleet.sites[HUB].binary == binary()? {
-            self.check_deleted_rooms().await?;
-        }
-        Ok(())
+        self.check_deleted_rooms().await
     }
 
     async fn check_owed_messages(&self) {

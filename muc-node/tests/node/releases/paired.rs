@@ -10,7 +10,6 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use warren_test_postgres::Server;
 use warren_testkit::direct::files;
-use warren_testkit::node::binary;
 use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::fixture::{load_dump, root};
@@ -36,24 +35,22 @@ pub fn texts(value: &Value) -> Vec<&str> {
 }
 
 impl PairedFixture {
-    /// Checks one fixture, with the given programs as the hub and the ship.
-    pub async fn check(name: &str, binaries: [&'static str; 2]) -> Result<()> {
-        println!("{name} on {binaries:?}");
-        Self::restore(name, binaries).await?.run_checks().await
+    pub async fn check(name: &str) -> Result<()> {
+        println!("{name}");
+        Self::restore(name).await?.run_checks().await
     }
 
     /// Checks an SQLite fixture after `copy-store` has moved both sites to PostgreSQL.
     pub async fn check_copy(name: &str) -> Result<()> {
-        let mut fixture = Self::restore(name, [binary()?; 2]).await?;
+        let mut fixture = Self::restore(name).await?;
         copy_to_postgres(&mut fixture.fleet.sites).await?;
         fixture.run_checks().await
     }
 
-    async fn restore(name: &str, binaries: [&'static str; 2]) -> Result<Self> {
+    async fn restore(name: &str) -> Result<Self> {
         let read = |file: &str| fs::read_to_string(root().join(name).join(file));
         let expected: Value = serde_json::from_str(&read("paired.json")?)?;
         let mut fleet = Fleet::of([Site::empty("hq.fleet.example").await, Site::empty("ship.fleet.example").await]);
-        [fleet.sites[HUB].binary, fleet.sites[SHIP].binary] = binaries;
         fleet.cut(HUB, SHIP);
         let port = fleet.links[&(SHIP, HUB)].port();
         for (site, recorded_url) in fleet.sites.iter_mut().zip(["http://127.0.0.1:5280", "http://127.0.0.1:5281"]) {

@@ -33,13 +33,11 @@ pub struct PeopleFixture {
     expected: Value,
     fleet: Fleet<3>,
     ntfy: PushService,
-    expects_reminder: bool,
 }
 
 impl PeopleFixture {
-    /// Loads the fixture `name`, with the given programs as the hub and as its ships.
-    pub async fn restore(name: &str, [hub_binary, ship_binary]: [&'static str; 2]) -> Result<Self> {
-        println!("{name} on {hub_binary} and {ship_binary}");
+    pub async fn restore(name: &str) -> Result<Self> {
+        println!("{name}");
         let read = |file: &str| fs::read_to_string(root().join(name).join(file));
         let expected: Value = serde_json::from_str(&read("people.json")?)?;
         let ntfy = PushService::start().await;
@@ -66,26 +64,16 @@ impl PeopleFixture {
             }
             dump.push_str(RENEW_LINKS);
             site.store = load_dump(name, &dump, &site.path("rooms.db"));
-            site.binary = if index == HUB { hub_binary } else { ship_binary };
             site.env.push(("NO_PROXY", "*".into()));
             text(&expected["password"]).clone_into(&mut site.password);
         }
-        Ok(Self { name: name.to_owned(), expected, fleet, ntfy, expects_reminder: false })
-    }
-
-    /// Pete and Bo have acknowledged the urgent message. That ends the page, but a hub of 0.3.0 still reminds Pia when
-    /// it starts. Any other reminder fails the check.
-    pub fn with_reminder(self) -> Self {
-        Self { expects_reminder: true, ..self }
+        Ok(Self { name: name.to_owned(), expected, fleet, ntfy })
     }
 
     /// Checks what the sites have stored, first without a link and then with it.
     pub async fn check(mut self) -> Result<()> {
         check_logs(&self.fleet.sites, &self.expected["log"]).await.context("before the migration")?;
         self.fleet.start().await;
-        if self.expects_reminder {
-            self.check_reminder().await?;
-        }
         self.check_responses().await?;
         self.check_recovery_record().await?;
         self.check_administrator().await;
@@ -191,13 +179,6 @@ impl PeopleFixture {
             payloads.push(post.payload);
         }
         Ok(payloads)
-    }
-
-    async fn check_reminder(&self) -> Result<()> {
-        let reminder = self.expect_notifications(&["pia"], "man overboard").await?.remove(0);
-        ensure!(text(&reminder["title"]).ends_with("(reminder)"), "{reminder}");
-        ensure!(text(&reminder["click"]).ends_with(text(&self.expected["urgent"])), "{reminder}");
-        Ok(())
     }
 
     /// Repeats the recorded requests for people, sites, bookmarks, archives, acknowledgements, inboxes and choices.
