@@ -4,11 +4,13 @@ use std::time::Duration;
 
 use anyhow::Result;
 use warren_testkit::direct::files::{download, noise};
-use warren_testkit::site::{Fleet, Site};
+use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::access::marked;
 use super::audit::expect_marked;
 use crate::common::{eventually, retry};
+
+const SHIP: usize = 1;
 
 /// A hub that has written three messages, and a ship that has only read them. An audit has covered them.
 async fn audited_sites() -> Fleet<2> {
@@ -94,16 +96,22 @@ async fn file_without_its_data_is_fetched_again() -> Result<()> {
 }
 
 #[tokio::test]
-async fn restored_ship_erases_a_user_again() -> Result<()> {
-    let mut fleet = audited_sites().await;
-    let [hub, ship] = &mut fleet.sites;
-    ship.back_up().await;
-    hub.ok("erase alice@hq.lit --yes").await;
-    eventually("the erasure", async || marked(ship, "ops").await.is_empty()).await;
-    ship.lose_store().await;
-    assert_eq!(marked(ship, "ops").await.len(), 3);
-    // The audit would follow by itself within five minutes.
-    ship.wait_for("peer check hub", "✓ archives").await;
-    assert_eq!(marked(ship, "ops").await, [""; 0]);
+async fn restored_ship_erases_a_user_again_at_its_first_sync() -> Result<()> {
+    for is_audited_since in [false, true] {
+        let mut fleet = audited_sites().await;
+        let [hub, ship] = &fleet.sites;
+        ship.back_up().await;
+        hub.ok("erase alice@hq.lit --yes").await;
+        eventually("the erasure", async || marked(ship, "ops").await.is_empty()).await;
+        if is_audited_since {
+            hub.wait_for("peer check ship.lit", "✓ archives").await;
+        }
+        fleet.cut(HUB, SHIP);
+        fleet.sites[SHIP].lose_store().await;
+        let ship = &fleet.sites[SHIP];
+        assert_eq!(marked(ship, "ops").await.len(), 3);
+        fleet.heal(HUB, SHIP);
+        eventually("the second erasure", async || marked(ship, "ops").await.is_empty()).await;
+    }
     Ok(())
 }

@@ -81,6 +81,9 @@ pub struct Ledger {
     /// The next check needs [`Check::removals`].
     #[serde(default)]
     pub has_removals: bool,
+    /// The latest check with removals that the peer has confirmed. A backup from before it has the removed text.
+    #[serde(default)]
+    removals_confirmed: CheckId,
     pub equal_at: Option<UnixMs>,
     pub refusals: Refusals,
 }
@@ -118,6 +121,7 @@ impl Ledger {
         }
         let is_out_of_step = has_lost || known < self.confirmed.id;
         self.must_check |= is_out_of_step;
+        self.has_removals |= !is_rebuilt && known < self.removals_confirmed;
         is_first || is_out_of_step
     }
 
@@ -157,7 +161,9 @@ impl Ledger {
 
     pub fn confirm(&mut self, id: CheckId, through: Seq) {
         self.confirmed = Checkpoint { id, through };
-        self.has_removals = false;
+        if std::mem::take(&mut self.has_removals) {
+            self.removals_confirmed = id;
+        }
     }
 
     /// The position after which the messages of the peer's check start in this room's log. `None` if either room has

@@ -21,8 +21,8 @@ const INTERVAL: Duration = Duration::from_hours(24);
 /// The time from a sync to its audit. Messages on other routes arrive meanwhile. After a loss, the administrator can
 /// first run a recovery, whose trusted sources know which messages were removed.
 pub(super) const DELAY_AFTER_SYNC: Duration = Duration::from_mins(5);
-/// Equal sites need no recovery, because they audit soon after every sync.
-const DELAY_BETWEEN_EQUALS: Duration = Duration::from_secs(2);
+/// Equal sites need no recovery, because they audit soon after every sync. Erased text must not wait for one either.
+const SHORT_DELAY_AFTER_SYNC: Duration = Duration::from_secs(2);
 /// Limits the audits on a link that reconnects often, unless a room has lost data.
 const MIN_INTERVAL: Duration = Duration::from_hours(1);
 
@@ -225,9 +225,10 @@ impl Repair<'_> {
             if ledger.on_sync(sync.session, sync.extensions.audit.unwrap_or_default(), now.wall) {
                 ledger.save(peer, &mut room.outbox);
             }
-            let limit = audit.started_at.filter(|_| !ledger.must_check && !ledger.must_compare && !ledger.has_removals);
+            let limit = audit.started_at.filter(|_| !ledger.must_check && !ledger.must_compare);
             let usual = (now.mono + DELAY_AFTER_SYNC).max(limit.map_or(now.mono, |at| at + MIN_INTERVAL));
-            audit.start_by(if is_equal { now.mono + DELAY_BETWEEN_EQUALS } else { usual });
+            let is_urgent = is_equal || ledger.has_removals;
+            audit.start_by(if is_urgent { now.mono + SHORT_DELAY_AFTER_SYNC } else { usual });
             // The peer may have lost the check, or the data that it describes.
             if audit.abandon_check() && audit.is_mutual {
                 audit.start_by(now.mono);
