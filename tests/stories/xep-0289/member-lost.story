@@ -2,7 +2,7 @@
 site wonderland rooms.wonderland.lit
 site denmark    talk.denmark.lit
 room rabbithole@rooms.wonderland.lit members-only owner=alice@wonderland.lit member=hamlet@denmark.lit,ophelia@denmark.lit
-room elsinore@talk.denmark.lit uplink=rabbithole@rooms.wonderland.lit
+room elsinore@talk.denmark.lit members-only trust-peers member=hamlet@denmark.lit,ophelia@denmark.lit uplink=rabbithole@rooms.wonderland.lit
 user alice alice@wonderland.lit/rabbit
 user hamlet hamlet@denmark.lit/castle
 user ophelia ophelia@denmark.lit/river

@@ -1,8 +1,10 @@
 # XEP-0289 5.1: an open, public room advertises the remote rooms that it is federated with
 site wonderland rooms.wonderland.lit
-site denmark    talk.denmark.lit uplink elsinore -> rabbithole@rooms.wonderland.lit uplink crypt -> den@rooms.wonderland.lit
+site denmark    talk.denmark.lit uplink elsinore -> rabbithole@rooms.wonderland.lit
 room rabbithole@rooms.wonderland.lit
 room den@rooms.wonderland.lit members-only member=alice@wonderland.lit,hamlet@denmark.lit
+room elsinore@talk.denmark.lit
+room crypt@talk.denmark.lit members-only member=alice@wonderland.lit,hamlet@denmark.lit uplink=den@rooms.wonderland.lit
 user alice alice@wonderland.lit/rabbit
 user hamlet hamlet@denmark.lit/castle
 

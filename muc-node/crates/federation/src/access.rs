@@ -15,6 +15,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::time::Duration;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
@@ -28,7 +29,7 @@ pub const MAX_WITHDRAWALS: usize = 16;
 /// What a site is to the room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// The site joins this room, like a ship. Each of its periods includes the join history of its start.
+    /// The site joins this room, like a ship. Its first period includes the join history of its start.
     Downstream,
     /// The site joins this room only while it has occupants, and the room has disabled its archive or its join history.
     /// The period counts only from the site's first join.
@@ -85,7 +86,7 @@ pub struct Period {
     /// [`Present::head`] and [`Present::last_at`] at the start.
     pub head: Seq,
     last_at: UnixMs,
-    /// [`Present::before_history`] and [`Present::history_since`] at the start.
+    /// Where the entries of the period begin. In a first period, [`Present::before_history`] and [`Present::history_since`].
     #[serde(default)]
     history: Option<Seq>,
     #[serde(default)]
@@ -190,6 +191,12 @@ impl<'peer> Reader<'_, 'peer> {
         self.may_have(entry).then_some(Permit { peer: self.peer, item })
     }
 
+    /// Withholds everything without ending the period, so that the peer later gets what it has missed.
+    #[must_use]
+    pub fn suspended(self) -> Self {
+        Self { current: None, ..self }
+    }
+
     /// The first of these rules that applies decides.
     fn may_have(&self, entry: Entry) -> bool {
         let is_recovered = matches!(entry.arrival, Arrival::Recovered(_));
@@ -217,7 +224,7 @@ impl<'peer> Reader<'_, 'peer> {
         if self.role == Role::Mirror || entry.is_own || is_subject {
             return true;
         }
-        // 6. Otherwise, the entry must lie in one of the site's periods, or in the present join history.
+        // 6. Otherwise, the entry must lie in one of the site's periods or, during the first, in the present join history.
         self.is_in_current_period(current, entry)
             || self.ended.iter().any(|period| period.contains(entry))
             || self.is_in_join_history(entry)
@@ -238,6 +245,7 @@ impl<'peer> Reader<'_, 'peer> {
 
     fn is_in_join_history(&self, entry: Entry) -> bool {
         self.role != Role::Upstream
+            && self.ended.is_empty()
             && match entry.arrival {
                 Arrival::InSequence => entry.seq > self.present.before_history,
                 Arrival::Recovered(time) => time >= self.present.history_since,
@@ -293,15 +301,18 @@ impl Access {
         for site in self.current.keys().filter(|site| !shared.contains(*site)).cloned().collect::<Vec<_>>() {
             self.end_period(&site, role_of(&site), present.head, present.now);
         }
-        let new = Period {
+        let first = Period {
             head: present.head,
             last_at: present.last_at,
             history: Some(present.before_history),
             since: Some(present.history_since),
             ..Period::default()
         };
+        // The join history would reveal what was written while the room was withdrawn.
+        let since = present.now.max(present.last_at.plus(Duration::from_millis(1)));
+        let later = Period { history: Some(present.head), since: Some(since), ..first };
         for site in shared {
-            self.current.entry(site.clone()).or_insert(new);
+            self.current.entry(site.clone()).or_insert(if self.ended.contains_key(site) { later } else { first });
         }
         self.has_changed = true;
     }

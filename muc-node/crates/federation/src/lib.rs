@@ -6,6 +6,7 @@
 //! | What does a peer's stanza say? | [`wire`] |
 //! | When does a room join, sync again or give up? | [`peering`] |
 //! | Which rooms may join, and for whom may a peer speak? | [`Policy`] |
+//! | Is the peer's room as private as this one? | [`restriction`] |
 //! | May this site have this log entry? | [`access`] |
 //! | Has this message arrived before? | [`seen`], [`ids`] |
 //! | How do two occupant lists, or two archives, differ? | [`sketch`], [`archive`] |
@@ -27,6 +28,7 @@ mod policy;
 mod reason;
 pub mod records;
 mod refusal;
+pub mod restriction;
 pub mod seen;
 pub mod sharing;
 mod site;
@@ -50,6 +52,7 @@ pub use policy::{Policy, peers_for_user};
 pub use reason::{JoinRefusal, Loss, PeeringReason};
 pub use records::{ReadId, Record, Writer};
 pub use refusal::Refusal;
+pub use restriction::Restriction;
 pub use seen::{Hashes, SeenMessages};
 pub use sharing::{CopyKind, Shares};
 pub use site::{Site, hosting_hub, is_gone, is_hub};

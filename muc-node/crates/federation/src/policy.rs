@@ -6,8 +6,9 @@ use warren_model::conversation::is_conversation;
 use warren_model::sharing::{NotShared, Shareability};
 use warren_model::{FlavourHint, PeerConfig, PeerTimers, RoomConfig, Uplink};
 
+use crate::restriction::Mismatch;
 use crate::sharing::{Shares, SiteTerms};
-use crate::{JoinRefusal, Site, hosting_hub};
+use crate::{JoinRefusal, Restriction, Site, hosting_hub};
 
 /// The federation rules that follow from the configuration of a room and its site.
 #[derive(Clone, Copy)]
@@ -103,6 +104,18 @@ impl<'a> Policy<'a> {
     /// detection.
     pub fn may_be_warren(self, peer: &BareJid) -> bool {
         matches!(self.flavour_hint(peer), FlavourHint::Auto | FlavourHint::Warren)
+    }
+
+    /// What this room states to `peer`. A copy gets its restriction from its source, and a conversation has its members.
+    pub fn restriction_for(self, peer: &BareJid) -> Option<Restriction> {
+        (!self.follows(peer) && !is_conversation(self.room)).then(|| Restriction::of(self.config))
+    }
+
+    /// Compares this room's restriction with the one that `peer` has stated.
+    pub fn mismatch_with(self, peer: &BareJid, stated: Option<Restriction>) -> Option<Mismatch> {
+        let stated = stated?;
+        let own = self.restriction_for(peer)?;
+        (own != stated).then_some(Mismatch { own, peer: stated })
     }
 
     /// Whether the peer room may join this one.

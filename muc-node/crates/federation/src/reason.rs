@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use jid::BareJid;
 
+use crate::restriction::Mismatch;
+
 /// The maximum length of the text with which a peer explains a rejection. Longer text is truncated.
 const MAX_QUOTED_CHARS: usize = 160;
 
@@ -58,6 +60,11 @@ impl PeeringReason {
         matches!(self, Self::Cycle) || matches!(self, Self::RejectedByPeer(text) if text.ends_with(CYCLE_SUFFIX))
     }
 
+    /// Whether either room has refused the other, because their restrictions differ.
+    pub fn is_restriction(&self) -> bool {
+        matches!(self, Self::Refused(JoinRefusal::Restriction(_)))
+    }
+
     /// Whether the peering works or is not needed.
     pub fn is_healthy(&self) -> bool {
         matches!(self, Self::Healthy | Self::NoOccupants | Self::Fallback)
@@ -80,9 +87,11 @@ impl fmt::Display for PeeringReason {
             Self::Cycle => f.write_str("this room left the peer, because the rooms form a cycle"),
             Self::RejectedByPeer(text) if text.is_empty() => f.write_str("the peer rejected the join without a reason"),
             Self::RejectedByPeer(text) => write!(f, "the peer rejected the join: \"{text}\""),
-            Self::Refused(refusal @ (JoinRefusal::OfferRefused(_) | JoinRefusal::OfferRefusedByPeer(_))) => {
-                refusal.fmt(f)
-            }
+            Self::Refused(
+                refusal @ (JoinRefusal::OfferRefused(_)
+                | JoinRefusal::OfferRefusedByPeer(_)
+                | JoinRefusal::Restriction(_)),
+            ) => refusal.fmt(f),
             Self::Refused(refusal) => write!(f, "this site refused the join: {refusal}"),
             Self::NotVouchedHere(domain) => {
                 write!(
@@ -151,6 +160,8 @@ pub enum JoinRefusal {
     HasPassword,
     /// Only one of the two rooms is on the equal sites, or their FederatedRooms are in different namespaces.
     OtherRoom,
+    /// One of the two rooms is more private than the other.
+    Restriction(Mismatch),
     /// The two rooms join each other.
     MutualJoin,
     /// The join would form a cycle, because this room has already joined the remote room indirectly. The field is this
@@ -187,6 +198,7 @@ impl JoinRefusal {
             Self::RoomNotShared | Self::JidExposureUndecided | Self::HasPassword => {
                 "this room does not allow federation with yours"
             }
+            Self::Restriction(Mismatch { own, peer }) => return format!("this room is {own}, but yours is {peer}"),
             Self::MutualJoin => return format!("this room is already joining yours {CYCLE_SUFFIX}"),
             Self::Cycle(via) => {
                 return format!("this room has already joined yours through {via} {CYCLE_SUFFIX}");
@@ -218,6 +230,9 @@ impl fmt::Display for JoinRefusal {
                 "the room has a password, so rooms.all does not cover it; list the peer in the room's downlinks"
             }
             Self::OtherRoom => "the two FederatedRooms differ in their namespace or in spec.federation.equalSites",
+            Self::Restriction(Mismatch { own, peer }) => {
+                return write!(f, "the room is {own} on this site, but {peer} on the peer");
+            }
             Self::MutualJoin => "each of the two rooms has an uplink to the other",
             Self::Cycle(via) => return write!(f, "the join would form a cycle through {via}"),
             Self::ReplicasOnly => "the room is a replica, and only replicas may join it",

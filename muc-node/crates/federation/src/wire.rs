@@ -23,7 +23,7 @@ use mention::parse_mention;
 
 use crate::sharing::version_of;
 use crate::status::Proof;
-use crate::{Gap, OccupantDiff, OccupantSketch, Sketch, Version};
+use crate::{Gap, OccupantDiff, OccupantSketch, Restriction, Sketch, Version};
 
 pub use announcement::{Announcement, Known, Topic};
 pub use control::{BanSignal, Control, EarlyReceipt, EarlySignal, Outcome, Resumed, StandbySignal, Unheard};
@@ -75,6 +75,8 @@ pub struct Fmuc {
     pub is_fallback: bool,
     /// In a join between equal sites: the namespace of the sender's FederatedRoom.
     pub namespace: Option<Box<str>>,
+    /// In a join, its response or its rejection: the sender's restriction, unless it is a copy of the receiver.
+    pub restriction: Option<Restriction>,
     /// The sender requests the whole archive, including the messages of its own users.
     pub wants_full_archive: bool,
     /// With `<resumed/>`, the first value of [`Announcement::Total`].
@@ -179,9 +181,14 @@ impl Fmuc {
                     parsed.always = text("always").as_deref() == Some("true");
                     parsed.is_fallback = text("fallback").as_deref() == Some("true");
                     parsed.namespace = text("namespace");
+                    parsed.restriction = Restriction::read(&child);
                     parsed.wants_full_archive = text("all").as_deref() == Some("true");
                 }
-                ("resumed", ns::WARREN_FMUC) => parsed.extensions = Extensions::read(&child),
+                ("resumed", ns::WARREN_FMUC) => {
+                    parsed.extensions = Extensions::read(&child);
+                    parsed.restriction = Restriction::read(&child);
+                }
+                ("mismatch", ns::WARREN_FMUC) => parsed.restriction = Restriction::read(&child),
                 ("sync", ns::WARREN_FMUC) => parsed.sync = child.attr("n").and_then(|n| n.parse().ok()),
                 ("total", ns::WARREN_FMUC) => parsed.total = child.attr("n").and_then(|n| n.parse().ok()),
                 ("gap", ns::WARREN_FMUC) => parsed.gap = Gap::read(&child),

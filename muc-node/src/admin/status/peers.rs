@@ -27,6 +27,8 @@ const GAP_REPORT_PERIOD: Duration = Duration::from_hours(24);
 /// How long the administrator is asked about withheld messages. They can still be released later.
 const WITHHELD_REPORT_PERIOD: Duration = Duration::from_hours(14 * 24);
 const MAX_NAMED_COPIES: usize = 3;
+const RESTRICTION_REMEDY: &str = "Give the room the same config.membersOnly on both sites, and a password on both or \
+                                  neither. They then exchange what was written meanwhile.";
 const PAIRING_REMEDY: &str = "If a site has lost its store, run `peer restore-identity` there. Otherwise, unless the \
                               intended site is connected, run `peer invite --replace` at the hub and \
                               `peer join --replace` with the new code. Each site needs its own code.";
@@ -214,7 +216,7 @@ impl<'a> Tally<'a> {
 
     pub(super) fn add(&mut self, peering: PeeringHealth<'a>, site: &Site, now: Duration) {
         // An equal site need not have every room. The room's own status names such a site.
-        if self.config.is_equal && peering.state == PeeringStatus::Rejected {
+        if self.config.is_equal && peering.state == PeeringStatus::Rejected && !peering.reason.is_restriction() {
             return;
         }
         let (state, lag, summary) = (state_of(&peering), lag_of(&peering, now), &mut self.sample.summary);
@@ -348,7 +350,9 @@ impl<'a> Tally<'a> {
             let others = if has_others { "; other rooms are affected too" } else { "" };
             let message = format!("{} and {}: {cause}{others}", example.room, example.peer);
             let shuts_out_all = reason == Reason::UsersNotVouched && summary.joined == 0;
-            let finding = Finding::error(reason, domain, message, remedy(reason));
+            let is_restriction = reason == Reason::JoinRefused && example.reason.is_restriction();
+            let remedy = if is_restriction { RESTRICTION_REMEDY } else { remedy(reason) };
+            let finding = Finding::error(reason, domain, message, remedy);
             sample.findings.push(finding.error_if(is_severe || shuts_out_all));
         }
         sample

@@ -46,6 +46,24 @@ async fn room_of_another_tenant_neither_sends_nor_receives() {
 }
 
 #[tokio::test]
+async fn site_whose_room_is_open_gets_nothing_and_all_say_why() {
+    for outsider in [EAST, NORTH] {
+        let mut company = Company::new().await;
+        company.site(outsider).edit(ROOM_FILE, "membersOnly: true", "membersOnly: false");
+        talk_apart(&mut company, outsider).await;
+        company.site(outsider).wait_for_finding("status", "is open on this site, but members-only on the peer").await;
+        for site in others(outsider) {
+            company.site(site).wait_for_finding("status", "is members-only on this site, but open on the peer").await;
+        }
+        expect_apart(&mut company, outsider).await;
+
+        company.site(outsider).edit(ROOM_FILE, "membersOnly: false", "membersOnly: true");
+        company.site(outsider).ok("reload").await;
+        company.expect_archives(&ALL).await;
+    }
+}
+
+#[tokio::test]
 async fn certificate_from_another_ca_is_refused_even_if_the_node_trusts_that_ca_for_other_servers() {
     let mut company = Company::new().await;
     let public = Ca::new(&company.site(NORTH).path("public")).unwrap();

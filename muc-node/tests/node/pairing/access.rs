@@ -83,7 +83,7 @@ async fn messages_from_before_a_room_was_shared_stay_on_their_site_in_a_recovery
 }
 
 #[tokio::test]
-async fn ship_gets_only_the_join_history_from_the_time_in_which_it_had_no_member() -> Result<()> {
+async fn ship_gets_nothing_from_the_time_in_which_it_had_no_member() -> Result<()> {
     for archive in ["archive: {enabled: true}", "archive: {enabled: false}"] {
         let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
         let declare = |hub: &Site, member: &str| {
@@ -110,10 +110,11 @@ async fn ship_gets_only_the_join_history_from_the_time_in_which_it_had_no_member
         }
         declare(hub, "bob@ship.lit");
         hub.ok("reload").await;
-        ship.expect_once("ops", &["#6"]).await;
+        drop(hub.say("#7").await);
+        ship.expect_once("ops", &["#7"]).await;
         ship.wait_for("peer check hub", "✓ archives").await;
         recover(ship, "").await;
-        assert_eq!(marked(ship, "ops").await, ["0", "5", "6"], "{archive}");
+        assert_eq!(marked(ship, "ops").await, ["0", "7"], "{archive}");
         assert!(!ship.run("status").await.out.contains("MessagesMissing"));
     }
     Ok(())
@@ -144,8 +145,7 @@ async fn withdraw_and_rebuild_hub(has_standby: bool) {
     witness.expect_once("ops", &["#8"]).await;
     hub.edit("peer-ship.lit.yaml", "- board", "- ops");
     hub.ok("reload").await;
-    ship.expect_once("ops", &["#8"]).await;
-    assert_eq!(marked(ship, "ops").await, ["0", "7", "8"]);
+    ship.wait_until_shared().await;
     drop(hub.say("#9").await);
     for site in [&*ship, witness] {
         site.expect_once("ops", &["#9"]).await;
@@ -157,7 +157,7 @@ async fn withdraw_and_rebuild_hub(has_standby: bool) {
     recover(hub, if has_standby { "" } else { "--trust tug.lit" }).await;
     assert_eq!(marked(hub, "ops").await.len(), 10);
     recover(ship, "").await;
-    assert_eq!(marked(ship, "ops").await, ["0", "7", "8", "9"]);
+    assert_eq!(marked(ship, "ops").await, ["0", "9"]);
 }
 
 #[tokio::test]

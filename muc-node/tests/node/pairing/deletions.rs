@@ -38,7 +38,7 @@ async fn expect_clean_check(site: &Site, peer: &str) {
 }
 
 #[tokio::test]
-async fn destroyed_archive_stays_in_the_old_copies() -> Result<()> {
+async fn destroyed_archive_returns_from_no_copy() -> Result<()> {
     let mut fleet = Fleet::new(["hq.lit", "ship.lit", "tug.lit", "ferry.lit"]).await;
     fleet.sites[HUB].declare_room("ops", &format!("deletionPolicy: Destroy, {SHAREABLE}"));
     fleet.start().await;
@@ -57,7 +57,7 @@ async fn destroyed_archive_stays_in_the_old_copies() -> Result<()> {
     fleet.sites[TUG].stop().await;
     let hub = &fleet.sites[HUB];
     let manifest = hub.remove("ops.yaml").await;
-    fleet.sites[SHIP].wait_for(&format!("log {}", fleet.sites[SHIP].room("ops")), "no longer shares").await;
+    fleet.sites[SHIP].wait_until("rooms", |rooms| !rooms.contains("ops@")).await;
     hub.write("ops.yaml", &manifest);
     hub.ok("reload").await;
     fleet.sites[HUB].start().await;
@@ -68,16 +68,13 @@ async fn destroyed_archive_stays_in_the_old_copies() -> Result<()> {
     ferry.wait_until_shared().await;
     write(hub, "new", 1).await?;
     for site in [ship, tug, ferry] {
-        expect_marked(site, "new00").await;
+        site.expect_once("ops", &["#new00"]).await;
         expect_clean_check(site, "hub").await;
         expect_clean_check(hub, site.domain).await;
     }
     recover(hub, "--trust ship.lit --trust tug.lit").await;
-    for site in [hub, ferry] {
+    for site in &fleet.sites {
         assert_eq!(marked(site, "ops").await, ["new00"]);
-    }
-    for site in [ship, tug] {
-        assert_eq!(marked(site, "ops").await, ["hq00", "new00", "ship00", "tug00"]);
     }
     Ok(())
 }

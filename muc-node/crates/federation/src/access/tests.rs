@@ -71,10 +71,10 @@ fn recovered(n: u64) -> Entry {
 fn role_decides_what_a_site_gets_around_a_withdrawal() {
     for (role, expected) in [
         //                 12345678901234567890
-        (Role::Downstream, "..######....########"),
+        (Role::Downstream, "..######......######"),
         (Role::Upstream, "....####......######"),
-        // A visitor that has never joined gets only the present join history.
-        (Role::Visitor, "..................##"),
+        // A visitor has not joined, and only a first period has the join history.
+        (Role::Visitor, "...................."),
         (Role::Mirror, "####################"),
         (Role::Source, "####################"),
         (Role::Conversation, "####################"),
@@ -86,8 +86,8 @@ fn role_decides_what_a_site_gets_around_a_withdrawal() {
 #[test]
 fn recovered_entry_is_placed_by_its_time() {
     for (role, expected) in [
-        (Role::Downstream, "..######....########"),
-        (Role::Visitor, "..................##"),
+        (Role::Downstream, "..######......######"),
+        (Role::Visitor, "...................."),
         (Role::Upstream, "####################"),
     ] {
         assert_eq!(Room::with_withdrawal(role).table(role, recovered), expected, "{role:?}");
@@ -112,7 +112,7 @@ fn site_gets_its_own_entries_and_the_current_subject_from_outside_its_periods() 
     let mut room = Room::with_withdrawal(Role::Downstream);
     room.subject = Some(10);
     let entry = |n| Entry { is_own: n == 1, ..in_sequence(n) };
-    assert_eq!(room.table(Role::Downstream, entry), "#.######.#..########");
+    assert_eq!(room.table(Role::Downstream, entry), "#.######.#....######");
 }
 
 #[test]
@@ -139,8 +139,8 @@ fn join_or_proof_extends_the_first_period_but_never_into_a_withdrawal() {
 
         let mut room = Room::with_withdrawal(Role::Downstream);
         extend(&mut room.access);
-        assert_eq!(room.table(Role::Downstream, in_sequence), "..######....########");
-        assert_eq!(room.table(Role::Downstream, recovered), "..######....########");
+        assert_eq!(room.table(Role::Downstream, in_sequence), "..######......######");
+        assert_eq!(room.table(Role::Downstream, recovered), "..######......######");
     }
 }
 

@@ -19,7 +19,7 @@ use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter, ns};
 use super::audit::{Check, CheckId};
 use super::index::{Key, Range, State, hash};
 use crate::ids::may_be_issued_by;
-use crate::{Version, wire};
+use crate::{Restriction, Version, wire};
 
 pub const MAX_ID_BYTES: usize = 256;
 
@@ -118,7 +118,14 @@ pub struct Archived {
 }
 
 impl Signal {
-    pub fn to_stanzas(&self, room: &BareJid, peer: &BareJid, has_slow_link: bool) -> Vec<Bytes> {
+    /// A request needs no join, so it states the sender's `restriction` itself.
+    pub fn to_stanzas(
+        &self,
+        room: &BareJid,
+        peer: &BareJid,
+        has_slow_link: bool,
+        restriction: Option<Restriction>,
+    ) -> Vec<Bytes> {
         let mut encoder = DeflateEncoder::new(Vec::new(), Compression::default());
         let mut plain = Vec::new();
         // Writing plain data into a `Vec` cannot fail.
@@ -131,6 +138,9 @@ impl Signal {
         let set = format!("{:08x}", hash(&[&data]) >> 32);
         let stanza = |(index, piece): (usize, &[u8])| {
             let mut element = El::ns(NAME, ns::WARREN_FMUC);
+            if matches!(self, Self::Request(..)) {
+                element = Restriction::state(restriction, element);
+            }
             if count > 1 {
                 element = element.attr("id", &set).attr("n", index.to_string()).attr("of", count.to_string());
             }
@@ -153,6 +163,7 @@ pub fn has_signal_id(stanza: &Stanza) -> bool {
 
 /// The content of one `<archive/>` element.
 pub struct Piece {
+    pub restriction: Option<Restriction>,
     set: String,
     index: usize,
     count: usize,
@@ -165,6 +176,7 @@ impl Piece {
         let element = children.find(NAME, ns::WARREN_FMUC)?;
         let number = |name, default| element.attr(name).map_or(Some(default), |text| text.parse::<usize>().ok());
         let piece = Self {
+            restriction: Restriction::read(&element),
             set: element.attr("id").unwrap_or_default().into_owned(),
             index: number("n", 0)?,
             count: number("of", 1)?,

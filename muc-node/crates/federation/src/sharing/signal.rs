@@ -101,6 +101,8 @@ pub struct Header {
     pub origin: Option<String>,
     /// The instance of the receiving room, if the sender was created at its request.
     pub moved: Option<String>,
+    /// An earlier room at the sender's address was destroyed on purpose, and has issued the versions before this one.
+    pub replaces: Option<Version>,
     /// The sender may have issued the versions between these two before a restore, and no longer know them.
     pub unseen: Option<(Version, Version)>,
     /// Like `unseen`, but the copy must not object.
@@ -121,6 +123,7 @@ impl Header {
             session: id("session"),
             origin: id("origin"),
             moved: id("moved"),
+            replaces: element.attr("replaces").and_then(|version| version.parse().ok()),
             unseen,
             overrides,
             is_recovering: element.attr("recovering").is_some(),
@@ -132,6 +135,7 @@ impl Header {
             .attr_opt("session", self.session.as_deref())
             .attr_opt("origin", self.origin.as_deref())
             .attr_opt("moved", self.moved.as_deref())
+            .attr_opt("replaces", self.replaces.map(|version| version.to_string()))
             .attr_opt("recovering", self.is_recovering.then_some("true"))
             .attr_opt("overrides", self.overrides.map(|(after, before)| format!("{after} {before}")))
             .attr_opt("unseen", self.unseen.map(|(after, before)| format!("{after} {before}")))

@@ -30,7 +30,8 @@ pub(super) struct Permits<'a> {
 
 impl<'a> Permits<'a> {
     pub(super) fn reader<'peer>(self, peer: &'peer BareJid) -> Reader<'a, 'peer> {
-        self.state.lineage.access.reader(peer, self.role_of(peer), self.present())
+        let reader = self.state.lineage.access.reader(peer, self.role_of(peer), self.present());
+        if self.state.restrictions.mismatch(self.info.policy(), peer).is_some() { reader.suspended() } else { reader }
     }
 
     pub(super) fn for_row<'b>(self, peer: &'b BareJid, logged: &'b DecodedRow) -> Option<Permit<'b, DecodedRow>> {

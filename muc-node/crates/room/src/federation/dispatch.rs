@@ -221,6 +221,9 @@ impl<'a> Federation<'a> {
             return true;
         };
         match control {
+            Control::Reject(_) if let Some(stated) = fmuc.restriction => {
+                self.room.joins().handle_mismatch(peer, stated)
+            }
             Control::Reject(explanation) => self.room.joins().handle_rejection(peer, explanation),
             Control::Left => self.room.joins().drive_peering(peer, Event::Left),
             Control::Resync => self.room.joins().handle_resync_request(peer, fmuc.sync),

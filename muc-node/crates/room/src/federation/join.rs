@@ -11,6 +11,7 @@
 //! - `drive`: passes events to the peerings, and performs their actions
 //! - `downstream`, `upstream`: the two sides of a join
 //! - `extensions`: negotiation in a join
+//! - `restrictions`: keeps private and open rooms apart
 //! - `uplinks`, `standby`: the choice of the upstream room, and failover
 //! - `equal_sites`: one tree among rooms that may all join each other
 //! - `tree`: cycle detection, and occupants whose route changes
@@ -29,6 +30,7 @@ mod equal_sites;
 mod extensions;
 mod openfire;
 mod reconnect;
+mod restrictions;
 mod standby;
 mod suspension;
 mod throttle;
@@ -41,6 +43,7 @@ pub(super) use equal_sites::Relayed;
 pub(super) use openfire::{OCCUPANT_QUERY_ID, openfire_presence_target};
 pub(super) use reconnect::SyncPrecedence;
 pub use reconnect::{Fingerprint, is_paused_at, matching_peerings, precedence_at, unconfirmed_peerings};
+pub(super) use restrictions::Restrictions;
 pub(super) use standby::StandbyState;
 
 part!(joins: struct Joins, struct JoinSender);

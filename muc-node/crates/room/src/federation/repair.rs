@@ -208,12 +208,13 @@ impl Repair<'_> {
             return true;
         }
         let Some(piece) = Piece::read(stanza) else { return false };
+        let restriction = piece.restriction;
         let signal = match session {
             Some(session) => session.receive(piece, self.now),
             None => piece.into_signal(),
         };
         match signal {
-            Some(Signal::Request(number, request)) => self.queue_archive_request(peer, number, request),
+            Some(Signal::Request(number, request)) => self.queue_archive_request(peer, number, request, restriction),
             Some(Signal::Changed(version, period)) => self.handle_changed_archive(peer, version, period),
             Some(Signal::Noted(version)) => self.handle_noted_change(peer, version),
             Some(Signal::Check(check)) => self.handle_check(peer, check),
@@ -282,7 +283,8 @@ impl Repair<'_> {
 
     /// Sends a signal behind all chat.
     fn send_archive_signal(&mut self, peer: &BareJid, signal: &Signal) {
-        for stanza in signal.to_stanzas(self.room.info.jid(), peer, self.room.info.has_slow_link(peer)) {
+        let restriction = self.policy().restriction_for(peer);
+        for stanza in signal.to_stanzas(self.room.info.jid(), peer, self.room.info.has_slow_link(peer), restriction) {
             self.room.outbox.send_to_peer_as(peer, PeerClass::Preview, stanza);
         }
     }

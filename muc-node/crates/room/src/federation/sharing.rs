@@ -144,13 +144,17 @@ impl Sharing<'_> {
     /// Sees each other stanza of a peer first. Returns true if the stanza needs no further handling.
     pub(super) fn intercept_for_sharing(&mut self, peer: &BareJid, stanza: &Stanza, fmuc: &Fmuc) -> bool {
         if stanza.head.kind() == Kind::Message {
-            return !self.admits_message_of(peer, fmuc.required_offer);
+            // An early copy needs no sync, and the peer may not know yet that this room has changed.
+            return self.room.federation.restrictions.mismatch(self.policy(), peer).is_some()
+                || !self.admits_message_of(peer, fmuc.required_offer);
         }
         if !self.topology().may_share_with(peer) {
             return false;
         }
         if let Some(stored) = fmuc.stored_offer {
-            if self.room.offers().defers_to_recovery(peer, stored) {
+            if self.room.offers().ends_copy_of_predecessor(peer, stored)
+                || self.room.offers().defers_to_recovery(peer, stored)
+            {
                 return true;
             }
             self.room.offers().handle_enforced_version(peer, stored);
@@ -199,6 +203,7 @@ impl Sharing<'_> {
         match signal {
             Signal::Subscribe => self.room.offers().check_copies_at(peer.domain().as_str()),
             Signal::Check => self.report_stored_offer(peer),
+            Signal::Offer(part) if self.ends_for_successor(peer, &part.header) => {}
             Signal::Offer(part) => self.handle_offer(peer, stanza, id.unwrap_or_default(), part),
             Signal::Withdraw(header, kind) => self.handle_withdrawal(peer, id, header, *kind),
             Signal::Describe(header) => self.send_state(peer, id, header),

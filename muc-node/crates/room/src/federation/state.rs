@@ -16,7 +16,7 @@ use warren_model::{
 use warren_xmpp::{El, ns};
 
 use super::conversation::ConversationState;
-use super::join::{Relayed, StandbyState, SyncPrecedence};
+use super::join::{Relayed, Restrictions, StandbyState, SyncPrecedence};
 use super::lineage::Lineage;
 use super::presence::{Listings, Summary, TotalsTimer};
 use super::removal::RemoteBans;
@@ -52,6 +52,7 @@ pub(crate) struct FederationState {
     pub(super) lineage: Lineage,
     // `join`
     pub(super) standby: StandbyState,
+    pub(super) restrictions: Restrictions,
     /// The peerings, while the deletion of the room's FederatedRoom suspends them. Erasures still reach those peers.
     pub(super) suspended: Option<BTreeMap<BareJid, Peering>>,
     // `sequence`
@@ -94,6 +95,7 @@ impl FederationState {
             lineage: Lineage::from_records(records),
             continuity: Continuity::from_records(records),
             standby: StandbyState::restore(records),
+            restrictions: Restrictions::restore(records),
             replica: ReplicaQueue::restore(records),
             early: Overtaking::restore(records),
             outages: Outages::restore(records, now),

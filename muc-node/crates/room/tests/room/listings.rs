@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use warren_model::people::{Coverage, Header, List, People};
-use warren_model::{Affiliation, Anonymity, FlavourHint, PeerConfig, RoomConfig};
+use warren_model::{Affiliation, Anonymity, FlavourHint, PeerConfig, RemoteMembers, RoomConfig};
 use warren_room::{Input, Site};
 use warren_xmpp::broadcast::PathState;
 use warren_xmpp::ns::{self, WARREN_MEMBERS as NS};
@@ -167,6 +167,16 @@ fn loss_of_access_ends_the_listing_on_the_sites_behind() {
             close_tab(sites);
             assert_eq!(shown(sites), ["(Zoe)"; 3]);
             configure(sites, at, change);
+            // Private rooms federate only with each other.
+            if sites.rooms[at].room.config().members_only {
+                for other in ALL.into_iter().filter(|other| *other != at) {
+                    configure(sites, other, |config| {
+                        config.members_only = true;
+                        config.federation.get_or_insert_default().remote_members = Some(RemoteMembers::TrustPeer);
+                    });
+                }
+                sites.wait(120);
+            }
             assert_eq!(shown(sites)[..=at].concat(), "", "change {index} on site {at}");
         }
     }

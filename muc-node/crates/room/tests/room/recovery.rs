@@ -285,8 +285,7 @@ fn site_that_was_excluded_for_a_while_gets_what_it_had_before() {
     fleet.sites.set_site(HUB, site_of(HUB));
     fleet.rebuild(SHIP);
     fleet.recover(SHIP, HUB);
-    fleet.said.drain(5..10);
-    assert_eq!(fleet.archive(SHIP), fleet.said);
+    assert_eq!(fleet.archive(SHIP), fleet.said[..5]);
 }
 
 #[test]

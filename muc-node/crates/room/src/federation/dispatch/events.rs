@@ -41,6 +41,7 @@ impl Federation<'_> {
             self.room.joins().apply_mode();
         }
         self.apply_policy();
+        self.room.joins().review_restrictions(old);
         self.room.presence().recheck_remote_occupants();
         self.room.joins().invite_equal_sites();
     }

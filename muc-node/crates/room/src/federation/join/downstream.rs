@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use jid::{BareJid, Jid};
 use warren_federation::peering::Response;
 use warren_federation::wire::{self, peer_occupant_jid};
-use warren_federation::{Event, Fmuc, Loss, PeeringEvent, PeeringReason, Resumed};
+use warren_federation::{Event, Fmuc, Loss, PeeringEvent, PeeringReason, Restriction, Resumed};
 use warren_model::{Direction, PeeringState, PeeringStatus, Row};
 use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
@@ -73,7 +73,7 @@ impl Joins<'_> {
                 .attr_opt("fallback", self.policy().candidates_preferred_over(peer).next().map(|_| "true"))
                 .attr_opt("namespace", self.room.info.config().namespace().filter(|_| self.policy().is_equal(peer)))
                 .attr_opt("all", full_archive.then_some("true"));
-            let peering = offered.add_to(peering);
+            let peering = Restriction::state(self.policy().restriction_for(peer), offered.add_to(peering));
             fmuc = fmuc.child(wire::session_element(self.room.info.instance(), None)).child(peering).child(state);
             if relayed {
                 fmuc = fmuc.child(El::ns("relayed", ns::WARREN_FMUC));
@@ -128,6 +128,12 @@ impl Joins<'_> {
             Response::Ignore => return,
             Response::Rejoin => return self.drive_peering(peer, Event::Lost(Loss::Gap)),
         }
+        // This room may have changed since the join that the peer has accepted. Its next join tells the peer.
+        if let Some(mismatch) = self.policy().mismatch_with(peer, fmuc.restriction) {
+            self.sender().send_gone(peer);
+            return self.leave_for_restriction(peer, mismatch);
+        }
+        self.record_restriction(peer, fmuc.restriction);
         let unchanged = match fmuc
             .diff
             .as_ref()
@@ -187,6 +193,7 @@ impl Joins<'_> {
     /// Starts receiving the response to this room's join from a peer without Warren's extensions. Such a peer sends no
     /// `<resumed/>` to mark the start.
     pub(in crate::federation) fn begin_plain_sync(&mut self, peer: &BareJid) {
+        self.record_restriction(peer, None);
         self.room.peer_features.status.forget_peer(peer, &mut self.room.outbox);
         self.room.resumption().check_response(peer, None);
         self.switch_uplink(peer);
@@ -362,6 +369,7 @@ impl Joins<'_> {
         self.room.delivery.stop_catchup(&Target::Peer(peer.clone()));
         // Remove the peering before its occupants, so that the peer is not notified when they leave.
         self.room.federation.remove(peer, &mut self.room.outbox);
+        self.forget_matching_restriction(peer);
         self.room.federation().notify_features(PeerEvent::Removed(peer));
         self.room.presence().remove_peer_occupants(peer, Cause::Left);
         self.room.outbox.persist(Row::PeeringGone(peer.clone()));

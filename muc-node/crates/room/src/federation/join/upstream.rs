@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourceRef};
 use warren_federation::peering::{DeferredResponse, JoinRequest, JoinStamp};
-use warren_federation::{Announcement, Event, Fmuc, JoinRefusal, Loss, OccupantDiff, Privileges, wire};
+use warren_federation::{Announcement, Event, Fmuc, JoinRefusal, Loss, OccupantDiff, Privileges, Restriction, wire};
 use warren_model::fault::injected;
 use warren_model::{Direction, Flavour, PeeringState};
 use warren_xmpp::{El, Stanza, ns};
@@ -43,6 +43,7 @@ impl Joins<'_> {
             Some(JoinRefusal::MutualJoin) if self.policy().is_equal(peer) => {
                 return self.drive_peering(peer, Event::RejoinRequested);
             }
+            Some(JoinRefusal::Restriction(mismatch)) => return self.refuse_restriction(peer, mismatch),
             Some(reason) => return self.room.sender().presence().reject_peer(peer, reason),
             None => {}
         }
@@ -73,6 +74,7 @@ impl Joins<'_> {
         if !self.reserve_peering_slot(peer) {
             return self.room.sender().presence().reject_peer(peer, JoinRefusal::TooManyPeerings);
         }
+        self.record_restriction(peer, fmuc.restriction);
         let user = joining_user.map(|(user, _)| user);
         let evidence = Positions::of(self.room, peer).participation_start(user);
         self.room.sender().record_join(peer, evidence);
@@ -128,6 +130,7 @@ impl Joins<'_> {
                 .attr_opt("destroyed", self.room.federation.lineage.destroyed_at.map(|_| "true"))
                 .attr_opt("none", has_nothing.then_some("true"))
                 .attr_opt("complete", start.is_complete.map(|is_complete| is_complete.to_string()));
+            let resumed = Restriction::state(fmuc.restriction.and(self.policy().restriction_for(peer)), resumed);
             self.sender().send_resumed(peer, accepted.add_to(resumed), fmuc, diff.as_ref());
         }
         self.sender().compare_clocks(peer, extensions.time);
@@ -342,6 +345,9 @@ fn peer_rejection_reason(topology: Topology<'_>, peer: &BareJid, fmuc: &Fmuc) ->
     }
     if !topology.policy().allows_downlink_from(peer) && !topology.policy().is_uplink_candidate(peer) {
         return Some(topology.policy().refusal_for(peer));
+    }
+    if let Some(mismatch) = topology.policy().mismatch_with(peer, fmuc.restriction) {
+        return Some(JoinRefusal::Restriction(mismatch));
     }
     let is_for_replicas = topology.info.is_replica() && !fmuc.replica;
     is_for_replicas.then_some(JoinRefusal::ReplicasOnly)

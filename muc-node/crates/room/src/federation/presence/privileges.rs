@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_federation::wire::{self, peer_occupant_jid};
-use warren_federation::{BanSignal, Event, JoinRefusal, Loss, PeeringEvent, Privileges};
+use warren_federation::{BanSignal, Event, JoinRefusal, Loss, PeeringEvent, Privileges, Restriction};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Role};
-use warren_xmpp::{Condition, PresenceType, StanzaWriter, ns};
+use warren_xmpp::{Condition, El, PresenceType, StanzaWriter, ns};
 
 use super::{Presence, PresenceSender};
 use crate::feature::{leave, role};
@@ -174,7 +174,10 @@ pub(in crate::federation) fn admits_any_user_of(info: &RoomInfo, affiliations: &
 
 /// Builds the `<reject/>` presence with which `room` refuses the join of `peer`.
 pub fn rejection(room: &BareJid, peer: &BareJid, refusal: &JoinRefusal) -> Bytes {
-    let fmuc = wire::control_element().child(warren_xmpp::El::ns("reject", ns::FMUC).text(&refusal.text_for_peer()));
+    let mut fmuc = wire::control_element().child(El::ns("reject", ns::FMUC).text(&refusal.text_for_peer()));
+    if let JoinRefusal::Restriction(mismatch) = refusal {
+        fmuc = fmuc.child(Restriction::state(Some(mismatch.own), El::ns("mismatch", ns::WARREN_FMUC)));
+    }
     StanzaWriter::new(PresenceType::Available).from(room.as_str()).el(fmuc).finish().to(&Jid::from(peer.clone()))
 }
 

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_federation::Restriction;
 use warren_federation::access::{MAX_WITHDRAWALS, Permit};
 use warren_federation::archive::{Archived, Item, Key, MAX_KEYS, Request, Response, Signal, State, describe_range};
 use warren_model::fault::injected;
@@ -31,6 +32,7 @@ pub(super) struct Job {
     peer: BareJid,
     number: u64,
     request: Request,
+    restriction: Option<Restriction>,
     page: Option<Page>,
     /// When the peer was told to wait. The response follows as soon as the cause has ended.
     waiting_since: Option<Duration>,
@@ -48,13 +50,21 @@ struct Page {
 }
 
 impl Repair<'_> {
-    pub(super) fn queue_archive_request(&mut self, peer: &BareJid, number: u64, request: Request) {
+    pub(super) fn queue_archive_request(
+        &mut self,
+        peer: &BareJid,
+        number: u64,
+        request: Request,
+        restriction: Option<Restriction>,
+    ) {
         let site: Box<str> = peer.domain().as_str().into();
+        self.room.joins().lift_mismatch(peer, restriction);
         // The peer repeats a request that it still needs.
         if !self.repairs().awaits(&Purpose::Serve(site.clone())) {
-            self.repairs()
-                .jobs
-                .insert(site, Job { peer: peer.clone(), number, request, page: None, waiting_since: None });
+            self.repairs().jobs.insert(
+                site,
+                Job { peer: peer.clone(), number, request, restriction, page: None, waiting_since: None },
+            );
         }
     }
 
@@ -89,17 +99,22 @@ impl Repair<'_> {
         matches!(state, Some(PeeringState::Joining | PeeringState::Syncing | PeeringState::Down))
     }
 
-    fn serving_gate(&mut self, peer: &BareJid) -> Gate {
+    fn serving_gate(&mut self, peer: &BareJid, restriction: Option<Restriction>) -> Gate {
         let gate = self.recovery_gate(peer);
         if gate != Gate::Open {
             return gate;
         }
-        let may_join = self.policy().allows_downlink_from(peer) && self.room.permits().reader(peer).is_shared();
+        let is_restricted = self.policy().mismatch_with(peer, restriction).is_some()
+            || self.room.federation.restrictions.mismatch(self.policy(), peer).is_some();
+        let may_join =
+            self.policy().allows_downlink_from(peer) && (is_restricted || self.room.permits().reader(peer).is_shared());
         let is_shared = may_join
             || self.policy().is_uplink_candidate(peer)
             || self.room.conversation().shares_ended_conversation(peer);
         if !self.policy().is_allowed_peer(peer) || !is_shared {
             Gate::Closed("the room is not shared with this site")
+        } else if is_restricted {
+            Gate::Closed("the room is more private on one of the two sites; give both the same spec.config")
         } else if self.policy().is_equal(peer) && !self.is_connected_to(peer) {
             // Only joins show that the peer's room is in the same namespace.
             Gate::Wait
@@ -117,7 +132,7 @@ impl Repair<'_> {
         if self.repairs().awaits(&purpose) {
             return None;
         }
-        match self.serving_gate(peer) {
+        match self.serving_gate(peer, job.restriction) {
             _ if injected(self.room.hooks.faults().archive_refused) => {
                 return Some(Response::Refused("injected".into()));
             }

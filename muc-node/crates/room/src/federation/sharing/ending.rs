@@ -1,5 +1,5 @@
-//! How a copy loses its source. Only a current withdrawal ends a copy. If the source has merely vanished or forgotten
-//! it, the copy is *detached*: it keeps its members, its messages and its backlog, and waits for a new offer.
+//! How a copy loses its source. Only a current withdrawal ends a copy, and a destruction deletes it. If the source has
+//! merely vanished or forgotten it, the copy is *detached*: it keeps its members, its messages and its backlog, and waits for a new offer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,13 +15,13 @@ use warren_federation::{Control, CopyKind, Event, Fmuc, Site, Version, wire};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
 use warren_model::rows::Tombstone;
-use warren_model::{Affiliation, LogKind, PeeringState, RoomConfig, RoomInstance, Row};
+use warren_model::{Affiliation, LogKind, PeeringState, RoomConfig, RoomInstance, Row, UnixMs};
 use warren_xmpp::{Condition, PresenceType, Stanza, StanzaError, ns};
 
-use super::Sharing;
 use super::offers::is_final;
+use super::{Offers, Sharing};
 use crate::feature::{config, destroy};
-use crate::federation::conversation;
+use crate::federation::{PeerFeature, conversation};
 use crate::io::Deletion;
 use crate::notice::{self, NoticeKind};
 use crate::state::DecodedRow;
@@ -52,7 +52,52 @@ pub fn response_from_tombstone(tombstone: &Tombstone, stanza: &Stanza, site: &Si
     Some(presence(&tombstone.jid, &peer, Some(&id_of(version)), wire::control_element().child(response)))
 }
 
+impl PeerFeature<'_, Offers> {
+    /// The end of the versions of an earlier room at this address. The end of a relay is no decision about the room,
+    /// and a standby issues no versions.
+    pub(super) fn predecessor_version(&self) -> Option<Version> {
+        let info = self.room.info;
+        let is_relay = kind_at(info.jid(), info.site()) == CopyKind::Invited || info.shares().delegation().is_some();
+        if is_relay { None } else { self.room.federation.lineage.destroyed_at.map(|time| Version(time.0)) }
+    }
+
+    /// Responds in place of the tombstone to a copy that has missed the destruction of an earlier room at this address.
+    /// Returns false for any other copy.
+    pub(super) fn ends_copy_of_predecessor(&mut self, copy: &BareJid, stored: Version) -> bool {
+        let Some(end) = self.predecessor_version().filter(|end| Version::NONE < stored && stored < *end) else {
+            return false;
+        };
+        // This room has issued that version itself, after the clock was set back.
+        if self
+            .state
+            .by_copy
+            .get(copy)
+            .is_some_and(|it| [it.state.version(), it.state.acknowledged()].contains(&stored))
+        {
+            return false;
+        }
+        self.send_signal(copy, Some(&id_of(end)), Withdrawal::Destroyed.to_element());
+        true
+    }
+}
+
 impl Sharing<'_> {
+    /// Ends a copy that has missed the destruction of its source, and gets an offer from a later room at that address.
+    /// Returns whether it has. The source repeats the offer, which then creates a new copy.
+    pub(super) fn ends_for_successor(&mut self, peer: &BareJid, header: &Header) -> bool {
+        let Some(source) = self.room.info.shares().active_source().filter(|it| it.room == *peer) else { return false };
+        // A copy that is cut off may have followed a still earlier room, which was lost.
+        let has_ended = |end: &Version| Version::NONE < source.version() && source.version() < *end;
+        if let Some(end) = header.replaces.filter(has_ended)
+            && !source.is_same_room(header)
+            && !source.is_cut_off()
+        {
+            self.handle_withdrawal(peer, Some(&id_of(end)), &Header::default(), Withdrawal::Destroyed);
+            return true;
+        }
+        false
+    }
+
     pub(super) fn handle_withdrawal(&mut self, peer: &BareJid, id: Option<&str>, header: &Header, kind: Withdrawal) {
         let Some(source) = self.room.info.shares().source.clone().filter(|source| source.room == *peer) else {
             return self.room.offers().send_signal(peer, id, sharing::accepted());
@@ -94,8 +139,20 @@ impl Sharing<'_> {
                 config::change(self.room, closed);
                 self.end_copy(peer);
             }
+            Withdrawal::Destroyed if source.kind == CopyKind::Followed => self.destroy_followed_copy(id),
             Withdrawal::Unshared | Withdrawal::Destroyed => self.end_copy(peer),
         }
+    }
+
+    /// `id` is that of the withdrawal, and so the time of the destruction.
+    fn destroy_followed_copy(&mut self, id: Option<&str>) {
+        let mut tombstone = crate::tombstone::new(self.room, None, None);
+        // The copy of a later room must accept what was written there before this site has learned of the destruction.
+        if let Some(version) = id.and_then(version_of) {
+            tombstone.destroyed_at = tombstone.destroyed_at.min(UnixMs(version.0));
+        }
+        self.room.outbox.persist(Row::Tombstone(tombstone));
+        destroy::destroy_room(self.room, Deletion::Withdrawn, Some("the room was deleted for all sites"), None, None);
     }
 
     fn end_copy(&mut self, source: &BareJid) {

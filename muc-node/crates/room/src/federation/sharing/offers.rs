@@ -293,7 +293,8 @@ impl PeerFeature<'_, Offers> {
     /// The attributes that identify this room.
     pub(super) fn header(&self) -> Header {
         let origin = self.room.info.shares().source.as_ref().and_then(Source::original).cloned();
-        Header { session: Some(self.room.info.instance().to_string()), origin, ..Header::default() }
+        let session = Some(self.room.info.instance().to_string());
+        Header { session, origin, replaces: self.predecessor_version(), ..Header::default() }
     }
 
     pub(super) fn send_offer(&mut self, copy: &BareJid) {

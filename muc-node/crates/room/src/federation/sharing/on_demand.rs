@@ -146,7 +146,9 @@ impl Sharing<'_> {
         if matches!(state, Some(PeeringState::Syncing | PeeringState::Up)) {
             self.room.federation.stop_upstream_timeout();
         }
-        let refusal = if is_available_on_demand(&upstream, self.room.info.site()) {
+        let refusal = if self.room.federation.restrictions.mismatch(self.policy(), &upstream).is_some() {
+            Some(format!("{upstream} is private, so this site keeps no copy of it: join it directly"))
+        } else if is_available_on_demand(&upstream, self.room.info.site()) {
             (state == Some(PeeringState::Rejected)).then(|| format!(
                 "cannot join {upstream}: the room does not exist, its site does not share it, or another room of this \
                  site has already joined it"

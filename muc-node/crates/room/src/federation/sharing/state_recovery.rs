@@ -136,6 +136,7 @@ impl PeerFeature<'_, Offers> {
         Header {
             origin: header.origin.or_else(|| inherited.cloned()),
             session: header.session,
+            replaces: header.replaces,
             moved: identity.moved_from.as_ref().filter(|from| from.room == *copy).and_then(|from| from.session.clone()),
             unseen: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.unseen(offer.state.version())),
             overrides: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.overridden),

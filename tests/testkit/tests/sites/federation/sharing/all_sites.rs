@@ -98,13 +98,15 @@ fn only_the_hub_ends_the_room_and_a_namesake_inherits_nothing() {
     for field in [(ALL_SITES, "0"), ("muc#roomconfig_roomsecret", "x"), ("muc#roomconfig_persistentroom", "0")] {
         assert_has(&fleet.submit(ANN, "mess", &[field]), "only an owner or an administrator at");
     }
+    fleet.say(ANN, "mess", "soup");
     fleet.query((HUB, "root"), "mess", ns::MUC_OWNER, "<destroy/>");
     fleet.wait(60);
+    assert!((0..4).all(|site| fleet.stored(site, "mess").is_none()));
     assert_eq!(bookmarks(&mut fleet), [""; 4]);
     assert!(!fleet.room_list(ANN).contains("mess"));
     create(&mut fleet, (HUB, "root"));
-    assert_eq!(bookmarks(&mut fleet), ["user:all Mess", "", "", ""]);
-    assert_has(&fleet.problems(HUB), "another room already has this name");
+    assert_eq!(bookmarks(&mut fleet), ["user:all Mess"; 4]);
+    assert!((0..4).all(|site| !fleet.log(site, "mess").contains("soup")));
 }
 
 #[test]

@@ -151,7 +151,7 @@ fn withdrawn_room_keeps_its_archive_and_can_return() {
     fleet.set_peer(HUB, 1, |_| {});
     fleet.wait(3);
     let history = fleet.join((1, "ann"), "ops");
-    assert_eq!(["first words", "second words"].map(|text| history.matches(text).count()), [1, 1]);
+    assert_eq!(["first words", "second words"].map(|text| history.matches(text).count()), [1, 0]);
     assert!(!fleet.arrived(HUB).contains("among ourselves"));
 }
 
@@ -166,18 +166,31 @@ fn offer_that_arrives_after_its_withdrawal_does_not_restore_a_membership() {
 }
 
 #[test]
-fn new_room_at_the_hub_does_not_inherit_a_private_archive() {
-    let mut fleet = Fleet::new(1);
-    fleet.declare(HUB, "ops", members_only(&[("ann@s1.lit", Member)]));
-    fleet.offline.insert(1);
-    fleet.declare(HUB, "ops", None);
-    fleet.offline.clear();
-    fleet.restart(1);
-    fleet.wait(3);
-    assert_has(&fleet.join((1, "ann"), "ops"), "no longer shares this room");
-    fleet.declare(HUB, "ops", open());
-    assert_has(&fleet.problems(1), "another room already has this name");
-    assert_has(&fleet.join((1, "bob"), "ops"), "registration-required");
+fn copy_is_deleted_after_an_outage_whatever_room_has_the_address_by_then() {
+    let private = members_only(&[("ann@s1.lit", Member)]);
+    let successors =
+        [(None, false), (Some(members_only(&[])), false), (Some(open()), true), (Some(private.clone()), true)];
+    for (successor, is_shared) in successors {
+        for restarts in [false, true] {
+            let mut fleet = Fleet::new(1);
+            fleet.declare(HUB, "ops", private.clone());
+            fleet.join((1, "ann"), "ops");
+            fleet.say((1, "ann"), "ops", "classified");
+            fleet.cut_off(1);
+            fleet.declare(HUB, "ops", None);
+            if successor.is_some() {
+                fleet.declare(HUB, "ops", successor.clone());
+            }
+            fleet.offline.clear();
+            if restarts {
+                fleet.restart(1);
+            }
+            fleet.wait(200);
+            assert_eq!(fleet.stored(1, "ops").is_some(), is_shared, "{successor:?}, {restarts}");
+            assert!(!is_shared || !fleet.log(1, "ops").contains("classified"), "{successor:?}, {restarts}");
+            assert_eq!(fleet.problems(1), "");
+        }
+    }
 }
 
 #[test]

@@ -160,7 +160,7 @@ fn rank_needs_the_field_on_both_sites_and_ends_with_a_withdrawal() {
     let changes: [fn(&mut Fleet); 3] = [
         |fleet| fleet.set_peer(HUB, 1, |_| {}),
         |fleet| fleet.set_peer(1, HUB, |_| {}),
-        |fleet| fleet.declare(HUB, "ops", None),
+        |fleet| fleet.retain(HUB, "ops"),
     ];
     for change in changes {
         let mut fleet = fleet_with_owners(1);

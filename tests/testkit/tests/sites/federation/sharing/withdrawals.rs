@@ -151,7 +151,7 @@ fn check(cause: Cause, route: Route, is_online: bool) {
     let log = fleet.log(SHIP, "ops");
     let counts =
         ["earlier", "permitted", "withheld", "history"].map(|text| log.matches(&format!("<body>{text}")).count());
-    assert_eq!(counts, [1, 1, 0, 2], "{case}");
+    assert_eq!(counts, [1, 1, 0, 0], "{case}");
     assert!(!fleet.arrived(SHIP).contains("<body>withheld"), "{case}");
     let mut peerings = [HUB, SHIP].into_iter().flat_map(|site| fleet.sites[site].nodes()).flat_map(Node::peerings);
     assert!(peerings.all(|peering| peering.reason.is_healthy()), "{case}");
