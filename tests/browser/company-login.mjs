@@ -20,8 +20,9 @@ import { run } from "./web-client.mjs";
  * @property {string} room A members-only room that bookmarks itself for a group.
  * @property {string} member A user in that group.
  * @property {string} outsider A user who is not.
- * @property {string} peerUrl The public URL of the second site, which is open to guests.
- * @property {string} peerRoom The second site's part of the room. It bookmarks itself for guests.
+ * @property {string} peerUrl The public URL of the second site.
+ * @property {{name: string, password: string}} peerUser An account there.
+ * @property {string} peerRoom The second site's part of the room. It bookmarks itself for that account.
  * @property {string} screenshots The directory for the screenshots of a failure.
  */
 
@@ -65,19 +66,22 @@ await run({ origins, screenshots: options.screenshots }, async (newVisitor) => {
   await logIn(member, options.member, () => ask({ step: "at-provider" }));
   await member.waitForRoom(room);
 
-  const guest = await newVisitor("guest");
-  await guest.joinAsGuest(options.peerUrl, "Guest");
-  await guest.send(peerRoom, "from the second site");
+  const remote = await newVisitor("remote");
+  await remote.page.goto(options.peerUrl);
+  await remote.page.type("[name=username]", options.peerUser.name);
+  await remote.page.type("[name=password]", options.peerUser.password);
+  await remote.follow("form:has([name=password]) button");
+  await remote.send(peerRoom, "from the second site");
   await member.waitForMessage("from the second site");
   await member.send(room, "from the first site 🎉");
-  await guest.waitForMessage("from the first site");
+  await remote.waitForMessage("from the first site");
 
   await ask({ step: "kill-node" });
-  await guest.send(peerRoom, "during the failover");
+  await remote.send(peerRoom, "during the failover");
   await member.waitForMessage("during the failover");
   await member.send(room, "after the failover");
-  await guest.waitForMessage("after the failover");
-  await guest.page.goto("about:blank");
+  await remote.waitForMessage("after the failover");
+  await remote.page.goto("about:blank");
 
   const outsider = await newVisitor("outsider");
   await logIn(outsider, options.outsider);

@@ -28,6 +28,7 @@ const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../browser");
 const HQ_PORT: u16 = 30043;
 const SHIP_PORT: u16 = 30044;
 const CLIENT_SECRET: &str = "the client's secret";
+const PEER_PASSWORD: &str = "correct horse battery";
 
 #[test]
 #[ignore = "needs root, containerd, Chromium and minutes: make cluster-test"]
@@ -63,18 +64,19 @@ fn browser_logs_in_talks_to_another_site_and_survives_its_pod() {
             "caSecretRef": {"name": "login", "key": "ca"},
             "refreshInterval": "3s",
         });
-        values["rooms"]["incidents"]["config"] = json!({"membersOnly": true});
         values["rooms"]["incidents"]["groups"] = json!([{"name": "sre", "affiliation": "Member"}]);
         install_site(&hq, &values).await?;
         let mut values = site_values((&ship, "ship.test"), (&hq, "hq.test"), &peer_url, SHIP_PORT);
         values["replicas"] = json!(1);
-        values["service"]["clients"]["guests"] = json!("Open");
+        create_secret(&ship, "accounts", &json!({"all": format!("sam:{PEER_PASSWORD}")})).await?;
+        values["service"]["clients"]["accountsSecretRef"] = json!({"name": "accounts", "key": "all"});
         values["rooms"]["incidents"]["federation"]["uplink"] =
             json!({"mode": "PrimaryPrimary", "join": "Always", "candidates": [{"peer": "other"}]});
 
         let options = json!({
             "url": url, "issuer": issuer, "room": format!("incidents@{}", domain(&hq)), "member": "ann", "outsider": "bob",
             "peerUrl": peer_url, "peerRoom": format!("incidents@{}", domain(&ship)),
+            "peerUser": {"name": "sam", "password": PEER_PASSWORD},
             "screenshots": env!("CARGO_TARGET_TMPDIR"),
         });
         let result = async {
@@ -109,7 +111,8 @@ fn site_values((chat, users): (&World, &str), (other, other_users): (&World, &st
         }},
         "rooms": {"incidents": {
             "bookmark": true,
-            "affiliations": {"entries": [{"jid": "ship.test", "affiliation": "Member"}]},
+            "config": {"membersOnly": true},
+            "affiliations": {"entries": [{"jid": "sam@ship.test", "affiliation": "Member"}]},
             "federation": {"jidExposure": "Real"},
         }},
     })

@@ -19,9 +19,10 @@ use crate::web::site::await_ready;
 const ANN: &str = "ann@hq.test";
 const ROOM: &str = "incidents@rooms.hq.test";
 const PEER_ROOM: &str = "incidents@rooms.ship.test";
+const PEER_PASSWORD: &str = "correct horse battery";
 const WEBHOOK_TOKEN: &str = "0123456789abcdef";
 
-/// The site `hq.test` with two nodes and company login, and the site `ship.test`, which is open to guests.
+/// The site `hq.test` with two nodes and company login, and the site `ship.test`, which has the account `sam`.
 struct World {
     provider: Script,
     issuer: String,
@@ -67,7 +68,6 @@ impl World {
             service("hq", &json!({"domain": "hq.test", "publicUrl": url, "oidc": oidc})),
             peer("ship", &[peer_s2s]),
             room(&json!({
-                "config": {"membersOnly": true},
                 "groups": [{"name": "sre", "affiliation": "Member"}],
                 "webhooks": [{"name": "ci", "tokenSecretRef": {"name": "secrets", "key": "token"}}],
                 "federation": {"jidExposure": "Real"},
@@ -78,8 +78,16 @@ impl World {
             }),
         ];
         let uplink = json!({"mode": "PrimaryPrimary", "join": "Always", "candidates": [{"peer": "hq"}]});
+        let clients = json!({
+            "domain": "ship.test", "publicUrl": url_of(peer_http.addr()),
+            "accountsSecretRef": {"name": "accounts", "key": "all"},
+        });
         let ship = [
-            service("ship", &json!({"domain": "ship.test", "publicUrl": url_of(peer_http.addr()), "guests": "Open"})),
+            service("ship", &clients),
+            json!({
+                "apiVersion": "v1", "kind": "Secret", "metadata": {"name": "accounts"},
+                "stringData": {"all": format!("sam:{PEER_PASSWORD}")},
+            }),
             peer("hq", &[first_s2s, second_s2s]),
             room(&json!({"federation": {"jidExposure": "Real", "uplink": uplink}})),
         ];
@@ -174,12 +182,13 @@ fn peer(site: &str, ports: &[u16]) -> Value {
     object("FederationPeer", site, &spec)
 }
 
-/// The room, on either site. The users of `ship.test` are its members.
+/// The members-only room, on either site.
 fn room(settings: &Value) -> Value {
     let mut spec = settings.clone();
     spec["serviceRef"] = json!({"name": "chat"});
     spec["bookmark"] = true.into();
-    spec["affiliations"] = json!({"entries": [{"jid": "ship.test", "affiliation": "Member"}]});
+    spec["config"] = json!({"membersOnly": true});
+    spec["affiliations"] = json!({"entries": [{"jid": "sam@ship.test", "affiliation": "Member"}]});
     object("FederatedRoom", "incidents", &spec)
 }
 
@@ -197,6 +206,7 @@ async fn browser_logs_in_talks_to_another_site_and_survives_its_node() {
     let options = json!({
         "url": url_of(world.balancer.addr()), "issuer": world.issuer, "room": ROOM, "member": "ann", "outsider": "bob",
         "peerUrl": url_of(world.peer.1.addr()), "peerRoom": PEER_ROOM, "screenshots": SCREENSHOTS,
+        "peerUser": {"name": "sam", "password": PEER_PASSWORD},
     });
     let (mut browser, mut native) = (Script::start("company-login.mjs", &options), None);
     while let Some(line) = browser.read().await {
