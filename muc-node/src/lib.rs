@@ -33,6 +33,7 @@ pub mod driver;
 pub mod inspect;
 pub mod link;
 mod listener_thread;
+mod peer_protocols;
 mod people;
 mod retention;
 mod site_clock;

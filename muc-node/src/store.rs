@@ -136,7 +136,7 @@ impl Store {
         let current_site = site.clone();
         let backlogs = move |domain: &str| {
             let site = current_site.lock().unwrap_or_else(PoisonError::into_inner);
-            site.peers.get(domain).filter(|peer| !peer.suspended).map(|peer| peer.backlog)
+            site.backlog_limits(domain)
         };
         let deletions = Arc::new(DeletionTotals::default());
         let observer = Box::new(DeletionLog::new(deletions.clone()));

@@ -138,6 +138,7 @@ impl Api {
         self.context.set_domain(domain);
         self.context.runtime().spawn(super::status::fleet::poll(self.context.clone()));
         self.context.runtime().spawn(crate::people::poll(self.context.clone()));
+        self.context.runtime().spawn(crate::peer_protocols::poll(self.context.clone()));
     }
 }
 

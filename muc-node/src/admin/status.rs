@@ -13,6 +13,7 @@ pub(crate) mod monitor;
 mod node;
 mod peers;
 mod problems;
+mod protocols;
 mod recovery;
 mod sample;
 mod site_identity;

@@ -84,8 +84,9 @@ fn preview(desired: DesiredState, store: &StoreUrl, out: &mut impl Write) -> any
         }
         Err(conflict) => Review { errors: vec![conflict.to_string()], warnings: Vec::new() },
     };
-    if reader.is_none() {
-        review.warnings.push(format!("the store {store} does not exist yet; check --store if it should"));
+    match &mut reader {
+        Some(reader) => review.warnings.extend(crate::peer_protocols::upgrade_warnings(&stored, &mut **reader)?),
+        None => review.warnings.push(format!("the store {store} does not exist yet; check --store if it should")),
     }
     for (severity, findings) in [("error", &review.errors), ("warning", &review.warnings)] {
         for finding in findings {

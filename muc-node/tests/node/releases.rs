@@ -11,6 +11,7 @@ mod network;
 mod paired;
 mod people;
 mod previous_node;
+mod previous_site;
 mod system;
 mod upgraded;
 

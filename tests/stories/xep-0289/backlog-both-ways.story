@@ -7,7 +7,7 @@ user hamlet hamlet@denmark.lit/castle
 hamlet joins elsinore@talk.denmark.lit as Hamlet
 tower sends
   <presence from='tower@rooms.verona.lit' to='elsinore@talk.denmark.lit'><fmuc xmlns='http://isode.com/protocol/fmuc'>
-    <resumed xmlns='urn:warren:fmuc:0' session='cb9660cefbffe68b9e7750289eb83aff' duplex='true'/></fmuc></presence>
+    <resumed xmlns='urn:warren:fmuc:0' protocol='1' session='cb9660cefbffe68b9e7750289eb83aff' duplex='true'/></fmuc></presence>
   <presence from='tower@rooms.verona.lit' to='elsinore@talk.denmark.lit'><fmuc xmlns='http://isode.com/protocol/fmuc'>
     <backlog xmlns='urn:warren:fmuc:0'/></fmuc></presence>
 swallow
@@ -20,7 +20,7 @@ swallow
 # A second response replaces the unfinished one, so the room joins again.
 tower sends
   <presence from='tower@rooms.verona.lit' to='elsinore@talk.denmark.lit'><fmuc xmlns='http://isode.com/protocol/fmuc'>
-    <resumed xmlns='urn:warren:fmuc:0' session='cb9660cefbffe68b9e7750289eb83aff' duplex='true'/></fmuc></presence>
+    <resumed xmlns='urn:warren:fmuc:0' protocol='1' session='cb9660cefbffe68b9e7750289eb83aff' duplex='true'/></fmuc></presence>
 time 6s
 tower receives
   <presence from='elsinore@talk.denmark.lit/Hamlet' to='tower@rooms.verona.lit/Hamlet'><x xmlns='http://jabber.org/protocol/muc'/>{*}</presence>

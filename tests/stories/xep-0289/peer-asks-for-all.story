@@ -14,7 +14,7 @@ tower sends
   <presence from='tower@rooms.verona.lit' to='rabbithole@rooms.wonderland.lit'>
     <fmuc xmlns='http://isode.com/protocol/fmuc'>
       <presence-session xmlns='urn:xmpp:presence-session:0' session='0123456789abcdef0123456789abcdef'/>
-      <peering xmlns='urn:warren:fmuc:0' mode='primary' node='0123456789abcdef0123456789abcdef' always='true' all='true'/>
+      <peering xmlns='urn:warren:fmuc:0' protocol='1' mode='primary' node='0123456789abcdef0123456789abcdef' always='true' all='true'/>
       <s xmlns='urn:warren:fmuc:0' session='0123456789abcdef0123456789abcdef'/></fmuc>
     <x xmlns='http://jabber.org/protocol/muc'/></presence>
 tower receives

@@ -19,7 +19,7 @@ alice receives
 tower sends
   <presence from='tower@rooms.verona.lit/Juliet' to='rabbithole@rooms.wonderland.lit/Juliet'>
     <fmuc xmlns='http://isode.com/protocol/fmuc' from='juliet@verona.lit/balcony'>
-      <peering xmlns='urn:warren:fmuc:0' mode='primary'/><s xmlns='urn:warren:fmuc:0' h='{one}'/></fmuc>
+      <peering xmlns='urn:warren:fmuc:0' protocol='1' mode='primary'/><s xmlns='urn:warren:fmuc:0' h='{one}'/></fmuc>
     <x xmlns='http://jabber.org/protocol/muc'/>
     <x xmlns='http://jabber.org/protocol/muc#user'><item affiliation='none' role='participant'/></x></presence>
 tower receives
@@ -54,7 +54,7 @@ alice receives
 tower sends
   <presence from='tower@rooms.verona.lit/Juliet' to='rabbithole@rooms.wonderland.lit/Juliet'>
     <fmuc xmlns='http://isode.com/protocol/fmuc' from='juliet@verona.lit/balcony'>
-      <peering xmlns='urn:warren:fmuc:0' mode='primary'/><s xmlns='urn:warren:fmuc:0' h='{last}'/></fmuc>
+      <peering xmlns='urn:warren:fmuc:0' protocol='1' mode='primary'/><s xmlns='urn:warren:fmuc:0' h='{last}'/></fmuc>
     <x xmlns='http://jabber.org/protocol/muc'/>
     <x xmlns='http://jabber.org/protocol/muc#user'><item affiliation='none' role='participant'/></x></presence>
 tower receives

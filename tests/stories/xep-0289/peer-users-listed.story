@@ -21,7 +21,7 @@ globe receives
 globe sends
   <presence from='globe@rooms.venice.lit/Iago' to='rabbithole@rooms.wonderland.lit/Iago'>
     <fmuc xmlns='http://isode.com/protocol/fmuc' from='iago@venice.lit/x'>
-      <peering xmlns='urn:warren:fmuc:0' mode='primary'/></fmuc><x xmlns='http://jabber.org/protocol/muc'/>
+      <peering xmlns='urn:warren:fmuc:0' protocol='1' mode='primary'/></fmuc><x xmlns='http://jabber.org/protocol/muc'/>
     <x xmlns='http://jabber.org/protocol/muc#user'><item affiliation='owner' role='moderator'/></x></presence>
 globe receives
   <presence from='rabbithole@rooms.wonderland.lit' to='globe@rooms.venice.lit'>

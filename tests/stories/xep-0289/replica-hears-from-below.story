@@ -12,7 +12,7 @@ tower sends
   <presence from='tower@rooms.verona.lit/Romeo' to='elsinore@talk.denmark.lit/Romeo'>
     <fmuc xmlns='http://isode.com/protocol/fmuc' from='romeo@verona.lit/orchard'>
       <presence-session xmlns='urn:xmpp:presence-session:0' session='0123456789abcdef0123456789abcdef'/>
-      <peering xmlns='urn:warren:fmuc:0' mode='replica' node='0123456789abcdef0123456789abcdef'/>
+      <peering xmlns='urn:warren:fmuc:0' protocol='1' mode='replica' node='0123456789abcdef0123456789abcdef'/>
       <s xmlns='urn:warren:fmuc:0' session='0123456789abcdef0123456789abcdef'/></fmuc>
     <x xmlns='http://jabber.org/protocol/muc'/>
     <x xmlns='http://jabber.org/protocol/muc#user'><item affiliation='none' role='participant'/></x></presence>

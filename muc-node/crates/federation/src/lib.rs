@@ -4,6 +4,7 @@
 //! | Question | Answer |
 //! | --- | --- |
 //! | What does a peer's stanza say? | [`wire`] |
+//! | Can the two sites work together? | [`protocol`] |
 //! | When does a room join, sync again or give up? | [`peering`] |
 //! | Which rooms may join, and for whom may a peer speak? | [`Policy`] |
 //! | Is the peer's room as private as this one? | [`restriction`] |
@@ -25,6 +26,7 @@ pub mod ids;
 pub mod outage;
 pub mod peering;
 mod policy;
+pub mod protocol;
 mod reason;
 pub mod records;
 mod refusal;

@@ -2,8 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_model::backlog::BacklogLimits;
 use warren_model::config::ServiceTimers;
 use warren_model::people::People;
 use warren_model::recovery::Recovery;
@@ -23,6 +25,8 @@ pub struct Site {
     pub peers: BTreeMap<Box<str>, PeerConfig>,
     /// For each peer with the profile `Auto` and a measured bearer, the largest file that arrives quickly.
     pub quick_file_bytes: BTreeMap<Box<str>, u64>,
+    /// The [protocol number](crate::protocol) of each peer that has shown itself to be Warren.
+    pub protocols: BTreeMap<Box<str>, u32>,
     /// Timeouts and grace periods.
     pub timers: ServiceTimers,
     /// Rate and size limits.
@@ -65,6 +69,18 @@ impl Site {
     /// The time at which to measure an age that deletes something, if the wall clock shows `now`.
     pub fn expiry_time(&self, now: UnixMs) -> UnixMs {
         self.expiry_paused_at.map_or(now, |paused_at| paused_at.min(now))
+    }
+
+    /// The protocol number of the peer `domain`, if it differs from this site's.
+    pub fn other_protocol(&self, domain: &str) -> Option<u32> {
+        self.protocols.get(domain).copied().filter(|number| *number != crate::protocol::NUMBER)
+    }
+
+    /// How much each room retains for the peer `domain`. Nothing expires while the two sites wait for an upgrade.
+    pub fn backlog_limits(&self, domain: &str) -> Option<BacklogLimits> {
+        let peer = self.peers.get(domain).filter(|peer| !peer.suspended)?;
+        let unlimited = BacklogLimits { max_age: Duration::MAX, max_messages: u64::MAX, max_bytes: u64::MAX };
+        Some(if self.other_protocol(domain).is_some() { unlimited } else { peer.backlog })
     }
 
     /// Whether the link to the room `peer` has the profile `Auto`, and has changed between slow and fast since `old`.

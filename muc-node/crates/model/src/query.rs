@@ -157,6 +157,8 @@ pub enum Query {
     ServiceBans,
     /// The site's recoveries. Returns [`QueryResult::Recoveries`].
     Recoveries,
+    /// The last known protocol numbers of the peers. Returns [`QueryResult::PeerProtocols`].
+    PeerProtocols,
     /// The rooms that may hold data of other sites, ordered bytewise by localpart: those with a peering or a record for
     /// a room of these sites, and those that are copies or shared by invitation. Returns [`QueryResult::SharedRooms`].
     SharedRooms {
@@ -222,6 +224,8 @@ pub enum QueryResult {
     ServiceBans(crate::ServiceBans),
     /// The site's recoveries, in any order.
     Recoveries(Vec<crate::recovery::RecoveryRecord>),
+    /// The numbers, by the peer's domain.
+    PeerProtocols(std::collections::BTreeMap<Box<str>, u32>),
     /// The addresses of one page of shared rooms.
     SharedRooms(Vec<BareJid>),
     /// The records of files.

@@ -77,6 +77,8 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
                     node.direct.observe_group((&jid, remote), change, now.mono, &mut node.requests);
                 }
                 match effect {
+                    Effect::Out(Output::Peer { peer, .. })
+                        if node.site().other_protocol(peer.domain().as_str()).is_some() => {}
                     Effect::Out(output) => node.egress.release(room, &jid, at, output, now),
                     Effect::Push(request) => node.requests.push(Request::Push(request)),
                     Effect::LimitExceeded(limit) => node.admission.count_refusal(limit),
@@ -112,6 +114,9 @@ fn handle_host_output(node: &mut Node, out: Out, now: Now) {
 fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
     let host = &mut node.host;
     match event {
+        // The rooms count this peer as unreachable, whatever the state of the link.
+        Event::Path { path, .. } | Event::PeerRecovered { path }
+            if node.config.site().other_protocol(&path.remote).is_some() => {}
         Event::Path { path, state } => {
             tracing::info!(%path, ?state, "path state changed");
             if state == PathState::Up && node.config.site().peers.contains_key(&path.remote) {
@@ -136,7 +141,7 @@ fn handle_egress_event(node: &mut Node, event: Event, now: Now) {
     }
 }
 
-fn recover_peer(node: &mut Node, remote: &str, now: Now) {
+pub(crate) fn recover_peer(node: &mut Node, remote: &str, now: Now) {
     node.host.recover_peer(remote, &node.egress, now);
     node.recovery.hurry(remote, now);
     node.people.hurry(remote, now);

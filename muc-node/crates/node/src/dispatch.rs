@@ -194,6 +194,9 @@ impl Node {
                 }
             }
             Frame::Pong(stanza) => drop(self.egress.handle_stanza(&stanza, now)),
+            Frame::Service(stanza) if service::protocols::is_response(&stanza) => {
+                service::protocols::observe(self, &stanza, now);
+            }
             Frame::Service(stanza) if fleet::accepts(&stanza, self.config.site()) => {
                 fleet::handle_stanza(self, &stanza, now);
             }
@@ -251,6 +254,7 @@ impl Node {
         self.calls(now).retry();
         self.service.refresh_room_list(self.config.site(), now, &mut self.requests);
         self.config.read_declarations(&self.host, &mut self.requests);
+        service::protocols::poll(self, now);
         if self.link.is_up() {
             self.service.poll_peer_rooms(self.config.site(), &mut self.egress, now);
             service::quiet_peerings::poll(self, now);

@@ -61,7 +61,7 @@ fn dispatch(node: &mut Node, mut stanza: Stanza, source: Source, now: Now) -> Pr
             node.requests.push(Request::Frame(pinger, Frame::Pong(Box::new(stanza))));
             return Progress::Done(None);
         }
-        if node.egress.handle_stanza(&stanza, now) == Consumed::Yes {
+        if node.egress.handle_stanza(&stanza, now) == Consumed::Yes || !service::protocols::admit(node, &stanza, now) {
             return Progress::Done(None);
         }
     }

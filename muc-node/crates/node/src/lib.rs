@@ -115,6 +115,7 @@ impl Node {
         };
         node.egress.set_peers(node.config.site().peers.values(), now);
         direct::configure(&mut node, now);
+        service::protocols::restore(&mut node, stored.protocols, now);
         if settings.standalone {
             node.cluster.preloader().wake_occupied(stored.occupied, node.config.registry(), &mut node.host, now);
         } else {

@@ -1,5 +1,7 @@
 //! The stored state from which a node starts, so that a restart is invisible to users.
 
+use std::collections::BTreeMap;
+
 use jid::BareJid;
 use warren_control::Registry;
 use warren_model::recovery::RecoveryRecord;
@@ -20,6 +22,8 @@ pub struct StoredState {
     pub file_key: Secret,
     /// The site's recoveries from its peers.
     pub recoveries: Vec<RecoveryRecord>,
+    /// The protocol number of each Warren peer. The caller stores the changes of [`warren_room::Site::protocols`].
+    pub protocols: BTreeMap<Box<str>, u32>,
     /// The standbys that the site's hubs have named. The caller reads them with the site's keys.
     pub standbys: Vec<NamedStandby>,
 }
@@ -37,6 +41,7 @@ impl StoredState {
             bans: store.service_bans()?,
             file_key: store.file_key()?,
             recoveries: store.recoveries()?,
+            protocols: store.peer_protocols()?,
             occupied: Vec::new(),
             standbys: Vec::new(),
         })

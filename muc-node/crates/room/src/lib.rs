@@ -65,5 +65,5 @@ pub use warren_federation::sharing::copy::{self, on_demand_upstream};
 pub use warren_federation::wire::is_peer_join;
 pub use warren_federation::{
     ArchiveStatus, CopyKind, Gap, GapCause, GapDirection, GapStatus, JoinRefusal, Loss, PeeringEvent, PeeringHealth,
-    PeeringReason, Refusal, Retry, received_bytes, versioned,
+    PeeringReason, Refusal, Retry, protocol, received_bytes, versioned,
 };

@@ -194,6 +194,11 @@ pub trait Reader: Send {
         answer!(self, Query::Recoveries, QueryResult::Recoveries(records) => records)
     }
 
+    /// Reads the last known protocol numbers of the peers ([`Query::PeerProtocols`]).
+    fn peer_protocols(&mut self) -> Result<std::collections::BTreeMap<Box<str>, u32>, StoreError> {
+        answer!(self, Query::PeerProtocols, QueryResult::PeerProtocols(numbers) => numbers)
+    }
+
     /// Reads the bans that apply to all rooms ([`Query::ServiceBans`]).
     fn service_bans(&mut self) -> Result<ServiceBans, StoreError> {
         answer!(self, Query::ServiceBans, QueryResult::ServiceBans(bans) => bans)

@@ -14,7 +14,7 @@ use warren_room::{ArchiveStatus, GapDirection, GapStatus, JoinRefusal, PeeringHe
 
 use super::domains::{Domains, Outage};
 use super::problems::{Finding, Reason};
-use super::{Sample, equal_sites, links, millis, site_state, standby, timestamp};
+use super::{Sample, equal_sites, links, millis, protocols, site_state, standby, timestamp};
 use crate::clock;
 use crate::link::Link;
 
@@ -154,6 +154,7 @@ pub(super) fn sample(node: &Node, link: Option<&Link>, domains: &Domains, now: D
         let is_needed = sample.states.keys().any(|state| *state != PeeringState::Idle);
         standby::explain(config, &mut sample.summary, &mut sample.findings, is_needed);
         equal_sites::explain(node, config, &mut sample.findings);
+        protocols::explain(site, config, &mut sample.summary, &mut sample.findings);
         sample
     };
     tallies.into_iter().map(finish).collect()

@@ -75,6 +75,7 @@ reasons! {
     PeerRevoked,
     InvitationExpired,
     PeerAuthenticationFailed,
+    UpgradeNeeded,
     PeerProtocolError,
     PeerUnreachable,
     EqualSitesDiffer,

@@ -14,6 +14,7 @@ mod calls;
 mod claim;
 mod effect;
 mod peers;
+mod protocols;
 mod refresh;
 mod remove;
 mod report;
@@ -42,6 +43,7 @@ pub(crate) use effect::{
     handle_write_failure, set_bans, set_bearer, set_blocklists, set_expiry_pause, set_groups, set_people, set_standbys,
     update_older_nodes, update_recovery,
 };
+pub(crate) use protocols::set_protocol;
 pub(crate) use report::local_reports;
 pub use review::RoomReview;
 pub(crate) use review::log_kept_settings;
@@ -260,6 +262,7 @@ impl ConfigState {
             groups: site.groups.clone().or_else(|| self.site.groups.clone()),
             blocklists: self.site.blocklists.clone(),
             people: self.site.people.clone(),
+            protocols: self.site.protocols.clone(),
             has_older_nodes: self.site.has_older_nodes,
             expiry_paused_at: self.site.expiry_paused_at,
             ..site
@@ -297,6 +300,7 @@ fn build_site(
         groups: service.filter(|service| service.clients.is_none()).map(|_| Arc::default()),
         blocklists: None,
         people: Arc::default(),
+        protocols: BTreeMap::new(),
         files: service.and_then(|service| service.files.clone()),
         file_key,
         has_older_nodes: false,

@@ -109,7 +109,7 @@ impl FleetState {
                 send(IqType::Set, &report_id(reporter), report);
             }
             if self.members.get_mut(&peer.domain).is_some_and(|collector| collector.poll(peer.timers, now)) {
-                send(IqType::Get, &self.request_id, El::ns("health", ns::WARREN_FMUC));
+                send(IqType::Get, &self.request_id, warren_room::protocol::opening("health"));
             }
         }
         stanzas

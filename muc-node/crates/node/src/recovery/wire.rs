@@ -20,7 +20,7 @@ pub(super) fn request(recovery: &Recovery, after: &str, from: &str, to: &str) ->
 }
 
 pub(super) fn list(after: &str) -> El {
-    El::ns(LIST, ns::WARREN_FMUC).attr_opt("after", (!after.is_empty()).then_some(after))
+    warren_room::protocol::opening(LIST).attr_opt("after", (!after.is_empty()).then_some(after))
 }
 
 pub(super) fn entry(name: &str, holding: Holding) -> El {

@@ -9,6 +9,7 @@ mod commands;
 mod links;
 mod locate;
 mod peer_rooms;
+pub(crate) mod protocols;
 pub(crate) mod quiet_peerings;
 mod requests;
 mod room_list;
@@ -52,6 +53,7 @@ pub(crate) struct ServiceState {
     rooms: RoomList,
     peer_rooms: PeerRoomLists,
     hubs: HubRequests,
+    protocols: protocols::Queries,
     comparisons: Comparisons,
     subscribers: Subscribers,
     /// Announcements that wait for the store's list of occupied rooms, each as the request and the text.
@@ -64,6 +66,7 @@ impl ServiceState {
             rooms: RoomList::new(standalone),
             peer_rooms: PeerRoomLists::default(),
             hubs: HubRequests::default(),
+            protocols: protocols::Queries::default(),
             comparisons: Comparisons::default(),
             subscribers: Subscribers::default(),
             announcements: VecDeque::new(),

@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use bytes::Bytes;
 use jid::BareJid;
 use warren_model::{Contacts, RoomCreation};
-use warren_room::{Site, conference_info, disco_node, display_name, may_create_rooms};
+use warren_room::{Site, conference_info, disco_node, display_name, may_create_rooms, protocol};
 use warren_xmpp::form::{DataForm, FieldType, field, result_form};
 use warren_xmpp::rsm::page;
 use warren_xmpp::{Condition, El, ErrorType, IqType, Kind, Stanza, error_reply, ns, result_reply};
@@ -93,7 +93,12 @@ pub(super) fn respond(stanza: &Stanza, site: &Site) -> Response {
             (has_peers, &ns::WARREN_LINKS),
         ];
         let features = FEATURES.iter().chain(optional.iter().filter(|(has, _)| *has).map(|(_, var)| *var));
-        Some(conference_info("Chatrooms", features.copied(), contact_form(&site.staff.contacts)))
+        let number = protocol::feature(protocol::NUMBER);
+        Some(conference_info(
+            "Chatrooms",
+            features.copied().chain([number.as_str()]),
+            contact_form(&site.staff.contacts),
+        ))
     } else if get("vCard", ns::VCARD) {
         // Clients fetch the service's vCard to detect support for room avatars (XEP-0486 3.1).
         Some(El::ns("vCard", ns::VCARD).child(El::new("FN").text("Chatrooms")))

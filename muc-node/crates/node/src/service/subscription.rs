@@ -7,7 +7,7 @@ use jid::{BareJid, Jid};
 use warren_control::Registry;
 use warren_egress::Egress;
 use warren_model::Now;
-use warren_room::{Retry, Site};
+use warren_room::{Retry, Site, protocol};
 use warren_xmpp::{
     Condition, Content, El, ErrorType, Head, IqType, PresenceType, Stanza, StanzaError, StanzaWriter, error_reply, ns,
     result_reply,
@@ -38,7 +38,7 @@ impl HubRequests {
                 && let Ok(to) = Jid::new(&hub.domain)
             {
                 let request = StanzaWriter::new(IqType::Set).from(&site.domain).id(Some(REQUEST_ID));
-                egress.queue_reply(request.el(El::ns("subscribe", ns::WARREN_FMUC)).finish().to(&to));
+                egress.queue_reply(request.el(protocol::opening("subscribe")).finish().to(&to));
             }
         }
     }

@@ -40,6 +40,18 @@ impl Transaction<'_> {
         )
     }
 
+    /// Sets or deletes a peer's entry in [`crate::Query::PeerProtocols`].
+    pub fn set_peer_protocol(&mut self, domain: &str, number: Option<u32>) -> Result<(), StoreError> {
+        match number.map(u64::from) {
+            Some(number) => self.execute(
+                "INSERT INTO peer_protocol (domain, number) VALUES (?1, ?2) \
+                 ON CONFLICT (domain) DO UPDATE SET number = excluded.number",
+                [domain.into(), number.value()],
+            ),
+            None => self.execute("DELETE FROM peer_protocol WHERE domain = ?1", [domain.into()]),
+        }
+    }
+
     /// Deletes a peer's row, if it has one.
     pub fn delete_peer_status(&mut self, domain: &str) -> Result<(), StoreError> {
         self.execute("DELETE FROM peer_status WHERE domain = ?1", [domain.into()])

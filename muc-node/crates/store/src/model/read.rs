@@ -73,6 +73,8 @@ impl Model {
             Query::SharedRooms { domain, sites, after, max } => {
                 QueryResult::SharedRooms(self.shared_rooms(domain, sites, after, *max))
             }
+            // They are written like accounts, which the model lacks.
+            Query::PeerProtocols => QueryResult::PeerProtocols(std::collections::BTreeMap::new()),
             Query::ServiceBans => QueryResult::ServiceBans(self.service_bans.values().cloned().collect()),
             Query::File(query) => self.query_files(query),
             Query::Objects => QueryResult::Objects(self.objects.values().map(Into::into).collect()),

@@ -79,6 +79,8 @@ const STEPS: &[Step] = &[
     Step::new("add batches of read positions, and the nodes' connections", BATCHES_AND_CONNECTIONS),
     Step::protocol(1, PROTOCOL_1),
     migration::FORGET_DEFAULTS,
+    Step::new("add the protocol numbers of peers", crate::sql::peer_protocol::TABLE)
+        .with_shims(&[crate::sql::peer_protocol::SHIM]),
 ];
 
 fn latest_schema() -> u32 {

@@ -6,6 +6,7 @@
 pub mod backlog;
 pub mod destroy;
 pub mod files;
+pub mod peer_protocol;
 pub mod read;
 pub mod service_ban;
 mod shim;

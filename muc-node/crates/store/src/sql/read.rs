@@ -12,7 +12,9 @@ use warren_model::{
 
 use super::tables::Table;
 use super::write::{localpart, object_key};
-use super::{Columns, Corrupt, Database, Field, Statement, backlog, files, service_ban, site_recovery, tombstone};
+use super::{
+    Columns, Corrupt, Database, Field, Statement, backlog, files, peer_protocol, service_ban, site_recovery, tombstone,
+};
 use crate::types::{ROW_OVERHEAD_BYTES, scan_range, spans_from_text};
 use crate::{
     ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Query, QueryResult,
@@ -90,6 +92,9 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
         }
         Query::Objects => QueryResult::Objects(objects(db)?),
         Query::Recoveries => QueryResult::Recoveries(select_all(db, site_recovery::select(), site_recovery::read)?),
+        Query::PeerProtocols => QueryResult::PeerProtocols(
+            select_all(db, peer_protocol::select(), peer_protocol::read)?.into_iter().collect(),
+        ),
         Query::SharedRooms { domain, sites, after, max } => {
             QueryResult::SharedRooms(select_all(db, site_recovery::shared_rooms(domain, sites, after, *max), address)?)
         }

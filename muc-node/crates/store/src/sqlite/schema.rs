@@ -67,6 +67,8 @@ const STEPS: &[Step] = &[
     // A node refuses any newer schema, and the lock keeps two nodes apart.
     Step::protocol(1, ""),
     migration::FORGET_DEFAULTS,
+    Step::new("add the protocol numbers of peers", crate::sql::peer_protocol::TABLE)
+        .with_shims(&[crate::sql::peer_protocol::SHIM]),
 ];
 
 /// Returns the schema version after all `STEPS`.

@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourceRef};
 use warren_federation::peering::{DeferredResponse, JoinRequest, JoinStamp};
-use warren_federation::{Announcement, Event, Fmuc, JoinRefusal, Loss, OccupantDiff, Privileges, Restriction, wire};
+use warren_federation::{
+    Announcement, Event, Fmuc, JoinRefusal, Loss, OccupantDiff, Privileges, Restriction, protocol, wire,
+};
 use warren_model::fault::injected;
 use warren_model::{Direction, Flavour, PeeringState};
 use warren_xmpp::{El, Stanza, ns};
@@ -119,7 +121,7 @@ impl Joins<'_> {
         if warren {
             let accepted = self.sender().accepted_extensions(peer, extensions);
             let has_nothing = rx_last.is_none() && Positions::of(self.room, peer).has_no_message_of_peer(fmuc);
-            let resumed = El::ns("resumed", ns::WARREN_FMUC)
+            let resumed = protocol::opening("resumed")
                 .attr("session", self.room.info.instance().to_string())
                 .attr_opt("h", rx_last.as_deref())
                 .attr_opt("p", h)
@@ -252,7 +254,7 @@ impl Joins<'_> {
     /// missed.
     pub(in crate::federation) fn send_resync_request(&mut self, peer: &BareJid) {
         let fmuc = wire::control_element().child(
-            El::ns("resync", ns::WARREN_FMUC)
+            protocol::opening("resync")
                 .attr("session", self.room.info.instance().to_string())
                 .attr_opt("id", self.room.federation.peering(peer).and_then(|peering| peering.row().rx_last.clone())),
         );

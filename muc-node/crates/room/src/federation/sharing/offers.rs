@@ -12,7 +12,9 @@ use warren_federation::sharing::terms::{self, Invitation, MAX_INVITATIONS};
 use warren_federation::sharing::{
     Header, MAX_REASON_CHARS, Source, Withdrawal, copy, element, id_of, presence, truncate, version_of,
 };
-use warren_federation::{CopyKind, JoinRefusal, PeeringEvent, Published, Record, Report, Retry, Version, wire};
+use warren_federation::{
+    CopyKind, JoinRefusal, PeeringEvent, Published, Record, Report, Retry, Version, protocol, wire,
+};
 use warren_model::{Affiliation, Now, PeeringState, RecordRow};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{Condition, ErrorType, Stanza, StanzaError};
@@ -324,7 +326,8 @@ impl PeerFeature<'_, Offers> {
                     .chain(self.snapshot_items(copy))
                     .chain(offer.invitations.iter().map(Invitation::to_element));
                 let incomplete = offer.keeps_copy.then_some("true");
-                let start = || header.add_to(element("offer")).attr_opt("detached", detached).attr_opt("join", join);
+                let start =
+                    || header.add_to(protocol::opening("offer")).attr_opt("detached", detached).attr_opt("join", join);
                 terms::split(|| start().attr_opt("incomplete", incomplete), items)
             }
         };

@@ -227,7 +227,10 @@ impl Site {
             format!("<fmuc xmlns='http://isode.com/protocol/fmuc'><{child} xmlns='urn:warren:fmuc:0'/></fmuc>")
         };
         self.link
-            .send(format!("{start}{}<x xmlns='{MUC}'/></presence>", fmuc("peering mode='primary' always='true'")))
+            .send(format!(
+                "{start}{}<x xmlns='{MUC}'/></presence>",
+                fmuc("peering protocol='1' mode='primary' always='true'")
+            ))
             .await?;
         let is_response = |stanza: &minidom::Element| {
             stanza.attr("to") == Some(&remote)

@@ -319,7 +319,7 @@ impl Fleet {
 
     /// Makes the site `from` ask to join a room of the hub, and returns the response.
     pub fn join_as_site(&mut self, from: usize, room: &str) -> String {
-        let peering = format!("<peering xmlns='{}' mode='primary' always='true'/>", ns::WARREN_FMUC);
+        let peering = format!("<peering xmlns='{}' protocol='1' mode='primary' always='true'/>", ns::WARREN_FMUC);
         let children = format!("<fmuc xmlns='{}'>{peering}</fmuc><x xmlns='{}'/>", ns::FMUC, ns::MUC);
         let before = self.arrived(from).len();
         let addresses = format!("from='{room}@{}' to='{room}@{}'", domain(from), domain(HUB));

@@ -127,8 +127,11 @@ fn hub_refuses_offers_under_foreign_names_and_beyond_the_limit() {
     let mut fleet = Fleet::new(1);
     fleet.set_peer(HUB, 3, |ship| ship.limits.max_rooms = Some(1));
     fleet.offline.insert(3);
-    let offer =
-        format!("<fmuc xmlns='{}'><offer xmlns='{}' session='1'><settings/></offer></fmuc>", ns::FMUC, ns::WARREN_FMUC);
+    let offer = format!(
+        "<fmuc xmlns='{}'><offer xmlns='{}' protocol='1' session='1'><settings/></offer></fmuc>",
+        ns::FMUC,
+        ns::WARREN_FMUC
+    );
     for (from, to, is_accepted) in [
         ("ops", "ops", false),
         ("plans", COPY, false),

@@ -46,7 +46,7 @@ fn standby_refuses_a_ship_that_has_missed_its_withdrawal() {
     fleet.declare(members(&["ann@s3.lit"]));
     let secret = fleet.say(B);
     fleet.lose_hub();
-    let peering = format!("<peering xmlns='{}' mode='primary' always='true'/>", ns::WARREN_FMUC);
+    let peering = format!("<peering xmlns='{}' protocol='1' mode='primary' always='true'/>", ns::WARREN_FMUC);
     let children = format!("<fmuc xmlns='{}'>{peering}</fmuc><x xmlns='{}'/>", ns::FMUC, ns::MUC);
     fleet.inject(STANDBY, &format!("<presence from='{}' to='{}'>{children}</presence>", ops(A), ops(STANDBY)));
     fleet.wait(1);
