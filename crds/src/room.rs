@@ -365,11 +365,11 @@ pub struct UplinkSpec {
     /// replica.
     #[serde(default)]
     pub mode: UplinkMode,
-    /// When to join the upstream room. WhenOccupied (default): while this room has occupants, as in XEP-0289. Always:
-    /// also while it is empty, so that the local archive misses no messages. Always requires flavour: Warren in the
-    /// FederationPeer. The archive from before the first join is transferred only with sharesArchive.
-    #[serde(default)]
-    pub join: JoinSpec,
+    /// When to join an upstream room on a Warren site. Always (default): also while this room is empty. WhenOccupied:
+    /// only while it has occupants, so it neither delivers nor notifies in between. Other software is always joined
+    /// WhenOccupied. The archive from before the first join is transferred only with sharesArchive.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub join: Option<JoinSpec>,
     /// How a replica handles messages while its primary is unreachable. Refuse (default): senders get an error and can
     /// retry later. Continue: messages are shown locally and forwarded to the primary after the outage, so their order
     /// may differ between sites. Requires mode: PrimaryReplica.
@@ -395,9 +395,8 @@ pub struct UplinkSpec {
 }
 
 /// When a room joins its upstream room. WhenOccupied: while it has occupants. Always: also while it is empty.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum JoinSpec {
-    #[default]
     WhenOccupied,
     Always,
 }

@@ -44,6 +44,7 @@ mod removal;
 pub mod report;
 pub mod rollout;
 pub mod secrets;
+mod stored_defaults;
 pub mod stores;
 mod unapplied;
 pub mod unlisted_peers;

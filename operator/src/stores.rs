@@ -102,8 +102,13 @@ where
 {
     let watch = |api: Api<K>| {
         let (store, writer) = reflector::store();
-        let stream =
-            watcher(api, config.clone().timeout(60)).modify(|object: &mut K| object.managed_fields_mut().clear());
+        let stream = watcher(api, config.clone().timeout(60)).modify(|object: &mut K| {
+            let any: &mut dyn std::any::Any = object;
+            if let Some(room) = any.downcast_mut() {
+                crate::stored_defaults::remove_from_room(room);
+            }
+            object.managed_fields_mut().clear();
+        });
         let stream = reflector::reflector(writer, stream.default_backoff());
         let mut on_event = on_event.clone();
         tokio::spawn(stream.for_each(move |event| {

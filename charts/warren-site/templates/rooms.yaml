@@ -22,6 +22,10 @@
 {{- end }}
 {{- range $room, $spec := $rooms }}
 {{- $spec := merge (dict "serviceRef" (dict "name" $name)) $spec }}
+{{- /* Helm 3 removes only what it has written, so an existing resource would keep the default of an earlier CRD. */}}
+{{- with dig "uplink" nil ($spec.federation | default dict) }}
+{{- $_ := set . "join" (.join | default "Always") }}
+{{- end }}
 {{- $object := $room }}
 {{- $prefixed := printf "%s-%s" $name $room }}
 {{- $owner := get $owners $room }}

@@ -56,7 +56,7 @@ pub(super) fn federation(spec: &FederationSpec, finding: &mut Findings) {
     let remedy = "delete the field; it needs no replacement, because a conflicting nickname always gets an alias";
     field("spec.federation.collision", spec.collision, &CollisionSpec::Alias, remedy, finding);
     let Some(uplink) = &spec.uplink else { return };
-    let remedy = "use spec.federation.uplink.join: WhenOccupied (the default) or Always";
+    let remedy = "use spec.federation.uplink.join: Always (the default) or WhenOccupied";
     field("spec.federation.uplink.sync", uplink.sync, &SyncSpec::WhenOccupied, remedy, finding);
     let remedy = "use spec.profile of the FederationPeer: Normal (the default), Slow or HF";
     field("spec.federation.uplink.profile", uplink.profile, &LinkProfile::Normal, remedy, finding);

@@ -336,7 +336,6 @@ fn uplink(
     finding: &mut Findings,
 ) -> Option<Uplink> {
     let is_replica = spec.mode == UplinkMode::PrimaryReplica;
-    let always = spec.join == JoinSpec::Always;
     if spec.when_cut.is_some() && !is_replica {
         let message = "whenCut applies only to a replica";
         let remedy = "write mode: PrimaryReplica, or delete the field";
@@ -349,12 +348,6 @@ fn uplink(
         if is_replica && peer.is_some_and(|peer| peer.spec.flavour == FlavourSpec::Openfire) {
             let message = format!("{} runs Openfire, which does not reflect messages to a replica", candidate.peer);
             finding.refuse(format!("{field}.peer"), Reason::InvalidObject, message, "write mode: PrimaryPrimary");
-        }
-        if always && let Some(peer) = peer.filter(|peer| peer.spec.flavour != FlavourSpec::Warren) {
-            let peer_resource = resource("FederationPeer", &peer.metadata);
-            let message = format!("{peer_resource} does not have flavour Warren, which join: Always requires");
-            let remedy = "set spec.flavour: Warren in the FederationPeer, or use join: WhenOccupied";
-            finding.refuse(format!("{field}.peer"), Reason::InvalidObject, message, remedy);
         }
         let room = match &candidate.room {
             Some(room) => localpart(&format!("{field}.room"), room, finding),
@@ -379,7 +372,7 @@ fn uplink(
     let mut rooms = rooms.into_iter();
     let mut uplink = Uplink::to(rooms.next()?);
     uplink.standby = rooms.collect();
-    uplink.always = always;
+    uplink.always = spec.join != Some(JoinSpec::WhenOccupied);
     uplink.replica = is_replica.then(|| match spec.when_cut.unwrap_or_default() {
         WhenCutSpec::Refuse => OutagePolicy::Refuse,
         WhenCutSpec::Continue => OutagePolicy::Continue,

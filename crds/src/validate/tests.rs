@@ -160,18 +160,15 @@ fn replica_defaults_to_refuse_and_cannot_follow_openfire() {
 }
 
 #[test]
-fn join_always_requires_the_warren_flavour() {
-    let always = |flavour: &str| {
-        let mut declared = site(json!({"serviceRef": {"name": "rooms"}, "federation": {"jidExposure": "Real",
-            "uplink": {"join": "Always", "candidates": [{"peer": "denmark"}]}}}));
-        declared.peers[0].spec.flavour = serde_json::from_value(json!(flavour)).unwrap();
-        (validate(&declared).rooms.first().map(|room| room.body.config.joins_always()), reasons(&declared))
+fn uplink_stays_joined_unless_it_says_otherwise() {
+    let joins_always = |join: Value| {
+        let declared = site(json!({"serviceRef": {"name": "rooms"}, "federation": {"jidExposure": "Real",
+            "uplink": {"join": join, "candidates": [{"peer": "denmark"}]}}}));
+        validate(&declared).rooms[0].body.config.joins_always()
     };
-    assert_eq!(always("Warren"), (Some(true), vec![]));
-    let field = "spec.federation.uplink.candidates[0].peer".to_owned();
-    for flavour in ["Auto", "Xep", "Openfire"] {
-        assert_eq!(always(flavour), (None, vec![(Reason::InvalidObject, field.clone())]), "{flavour}");
-    }
+    assert!(joins_always(Value::Null));
+    assert!(joins_always(json!("Always")));
+    assert!(!joins_always(json!("WhenOccupied")));
 }
 
 /// `spec.rooms` of a FederationPeer can let that peer join a room that has no `federation` field. The peer then sees

@@ -144,7 +144,7 @@ spec:
                   maxBytes:
                     description: |-
                       The approximate size of each room in the store beyond which the oldest messages are deleted, in bytes or as a
-                      quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 33554432 (32Mi).
+                      quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 0.
                     maxLength: 32
                     maximum: 2000000000.0
                     minimum: 0.0
@@ -157,7 +157,7 @@ spec:
                   maxMessages:
                     description: |-
                       The number of messages retained for each room. Older messages are deleted. 1 to 100000000, or 0 for no limit.
-                      Default 10000.
+                      Default 0.
                     format: int32
                     maximum: 100000000.0
                     minimum: 0.0
@@ -502,14 +502,15 @@ spec:
                           optionalOldSelf: true
                           rule: "oldSelf.hasValue() && oldSelf.value() == self || [type(self) == int ? 0 : 24 * int(duration(self.replace('d', 'h'))) - 23 * int(duration(self.replace('d', 'ns')))].all(n, n > 999000000 && n <= 86400000000000)"
                       join:
-                        default: WhenOccupied
                         description: |-
-                          When to join the upstream room. WhenOccupied (default): while this room has occupants, as in XEP-0289. Always:
-                          also while it is empty, so that the local archive misses no messages. Always requires flavour: Warren in the
-                          FederationPeer. The archive from before the first join is transferred only with sharesArchive.
+                          When to join an upstream room on a Warren site. Always (default): also while this room is empty. WhenOccupied:
+                          only while it has occupants, so it neither delivers nor notifies in between. Other software is always joined
+                          WhenOccupied. The archive from before the first join is transferred only with sharesArchive.
                         enum:
                         - WhenOccupied
                         - Always
+                        - null
+                        nullable: true
                         type: string
                       mode:
                         default: PrimaryPrimary
@@ -1345,10 +1346,11 @@ spec:
                           optionalOldSelf: true
                           rule: "oldSelf.hasValue() && oldSelf.value() == self || [type(self) == int ? 0 : 24 * int(duration(self.replace('d', 'h'))) - 23 * int(duration(self.replace('d', 'ns')))].all(n, n > 999000000 && n <= 86400000000000)"
                       join:
-                        default: WhenOccupied
                         enum:
                         - WhenOccupied
                         - Always
+                        - null
+                        nullable: true
                         type: string
                       mode:
                         default: PrimaryPrimary

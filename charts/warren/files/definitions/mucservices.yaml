@@ -251,7 +251,7 @@ spec:
                   maxBytes:
                     description: |-
                       The approximate size of each room in the store beyond which the oldest messages are deleted, in bytes or as a
-                      quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 33554432 (32Mi).
+                      quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 0.
                     maxLength: 32
                     maximum: 2000000000.0
                     minimum: 0.0
@@ -264,7 +264,7 @@ spec:
                   maxMessages:
                     description: |-
                       The number of messages retained for each room. Older messages are deleted. 1 to 100000000, or 0 for no limit.
-                      Default 10000.
+                      Default 0.
                     format: int32
                     maximum: 100000000.0
                     minimum: 0.0

@@ -242,9 +242,23 @@ impl<'a> Policy<'a> {
         self.uplink_candidates().take_while(move |candidate| *candidate != peer)
     }
 
+    /// Whether this room asks `peer` to keep their peering while it is empty. Other software ignores the request.
+    pub fn asks_to_stay(self, peer: &BareJid) -> bool {
+        (self.config.joins_always() || self.has_uplink_from_form())
+            && self.is_uplink_candidate(peer)
+            && self.may_be_warren(peer)
+    }
+
+    /// Whether an administrator has given a user's room an uplink in its configuration form.
+    pub fn has_uplink_from_form(self) -> bool {
+        self.config.uplink().is_some_and(|uplink| !uplink.always)
+            && self.config.owners.user_created.as_ref().is_some_and(|it| it.by.is_some() && !it.on_demand)
+    }
+
     /// Whether to stay joined to `peer` while this room is empty. Only Warren peers support that.
     pub fn always_joins(self, peer: &BareJid) -> bool {
-        self.config.joins_always() && self.is_uplink_candidate(peer) && self.expects_warren(peer)
+        self.asks_to_stay(peer)
+            && (self.expects_warren(peer) || self.site.protocols.contains_key(peer.domain().as_str()))
     }
 
     /// Whether this room is a copy that has stopped joining its source `peer`.

@@ -255,7 +255,6 @@ const UPLINK: &str = "  federation:
     jidExposure: Real
     uplink:
       mode: PrimaryPrimary
-      join: Always
       candidates: [{peer: other}]
 ";
 

@@ -49,6 +49,20 @@ async fn empty_room_stays_joined_to_a_warren_site() {
 }
 
 #[tokio::test]
+async fn first_user_does_not_wait_for_the_backoff_of_an_early_join() {
+    let fleet = declared_sites("", "").await;
+    let [hub, ship] = &fleet.sites;
+    ship.declare_room("late", &uplink_to("hq.lit"));
+    ship.ok("reload").await;
+    ship.wait_for_finding("status", "PeerRejected").await;
+    hub.declare_room("late", "federation: {jidExposure: Real, downlinks: [{peer: ship.lit}]}");
+    hub.ok("reload").await;
+    let mut user = ship.enter(&ship.room("late")).await.unwrap();
+    user.send_groupchat(&ship.room("late"), "#first").await.unwrap();
+    hub.expect_once("late", &["#first"]).await;
+}
+
+#[tokio::test]
 async fn open_room_gets_nothing_of_a_private_one_until_it_is_private_too() {
     let fleet = declared_sites(PRIVATE, "").await;
     let [hub, ship] = &fleet.sites;

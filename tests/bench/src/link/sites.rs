@@ -274,7 +274,7 @@ spec:
     };
     let uplink = match site {
         0 => String::new(),
-        _ => format!("uplink: {{candidates: [{{peer: site0, room: {}}}]}}", CASTS[0].room),
+        _ => format!("uplink: {{join: WhenOccupied, candidates: [{{peer: site0, room: {}}}]}}", CASTS[0].room),
     };
     format!(
         "apiVersion: warren.chat/v1alpha1

@@ -79,7 +79,8 @@ fn federated_room_survives_killing_each_pod_of_one_site() {
             world.helm(&["install", "warren", CHART, "--set", &set, "--wait", "--timeout=50s"]).await?;
         }
         north.apply(&site_manifest(&north, 3, &south, "")?).await?;
-        let uplink = ", uplink: {candidates: [{peer: other}]}";
+        // An earlier join would fail while the other site starts, and back off.
+        let uplink = ", uplink: {join: WhenOccupied, candidates: [{peer: other}]}";
         south.apply(&site_manifest(&south, 1, &north, uplink)?).await?;
         for world in [&north, &south] {
             world.kubectl(&["wait", "froom/lobby", "--for=condition=Ready", "--timeout=55s"]).await?;

@@ -53,7 +53,7 @@ impl RelayedSites {
         let hub_relay = Proxy::start(ports[1].addr())?;
         hub_relay.set(Mode::Stall);
         let hub = config("hub.lit", &ports[0], &ca, manifests("ship.lit", &hub_relay, ""))?;
-        let uplink = ", uplink: {candidates: [{peer: other, room: ops}]}";
+        let uplink = ", uplink: {join: WhenOccupied, candidates: [{peer: other, room: ops}]}";
         let ship = config("ship.lit", &ports[1], &ca, manifests("hub.lit", &relay, uplink))?;
         let (hub, ship) = try_join(hub.start(), ship.start()).await?;
         Ok(Self { hub, ship, relay, _hub_relay: hub_relay, _ports: ports, _dir: dir })

@@ -85,7 +85,7 @@ impl<'a> Topology<'a> {
     /// traffic to the peer for hours.
     pub(super) fn requests_full_archive(self, peer: &BareJid) -> bool {
         let mut uplinks = self.state.uplinks();
-        self.policy().always_joins(peer)
+        self.policy().asks_to_stay(peer)
             && self.policy().shares_archive(peer)
             && !self.info.has_slow_profile(peer)
             && self.state.is_peer(peer)

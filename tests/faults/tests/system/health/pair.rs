@@ -61,7 +61,7 @@ fn manifests(world: &World, name: &str, setup: Setup, side: usize, peer_port: u1
     let (home, vouched) = (Site::BOTH[side].domain(), Site::BOTH[1 - side].domain());
     let (transport, secret, peer_settings, join) = if setup == Setup::S2s {
         let settings = format!("endpoints: [{{host: 127.0.0.1, port: {peer_port}}}], auth: {{}}");
-        ("s2s: {mechanisms: [External]}".to_owned(), "unused".to_owned(), settings, "join: Always, ")
+        ("s2s: {mechanisms: [External]}".to_owned(), "unused".to_owned(), settings, "")
     } else {
         let access = world.access(Site::BOTH[side], &domain)?;
         let server = format!("host: {}, port: {}", access.addr.ip(), access.addr.port());
@@ -70,7 +70,7 @@ fn manifests(world: &World, name: &str, setup: Setup, side: usize, peer_port: u1
             format!("component: {{{server}, secretRef: {{name: server, key: secret}}}}"),
             access.secret,
             timers.to_owned(),
-            "",
+            "join: WhenOccupied, ",
         )
     };
     let (shared, uplink) = match side {

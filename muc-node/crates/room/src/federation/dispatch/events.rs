@@ -158,6 +158,8 @@ impl Federation<'_> {
         let is_awake = self.room.peer_features.is_busy()
             // The room must notice an outage, because it pages its absent members for the other sites' messages.
             || self.room.info.config().has_equal_sites()
+            // No declaration loads this room, and it must stay joined.
+            || self.room.info.policy().has_uplink_from_form()
             || self.room.conversation().is_conversation_busy()
             || self.room.features.push.has_urgent_messages()
             || self.room.federation.sharing.has_unstored_bans()

@@ -1,5 +1,5 @@
 //! The downstream side of a peering (a federation of two rooms), which XEP-0289 (5.1, 5.4) calls the joining node. This
-//! room stays joined to a configured upstream room as long as it has occupants of its own. After an outage or a lost
+//! room stays joined to a configured upstream room, or to other software as long as it has occupants of its own. After an outage or a lost
 //! stanza, it joins again and states the last id that it received. The upstream room then sends only the missing log
 //! entries.
 
@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use jid::{BareJid, Jid};
 use warren_federation::peering::Response;
 use warren_federation::wire::{self, peer_occupant_jid};
-use warren_federation::{Event, Fmuc, Loss, PeeringEvent, PeeringReason, Restriction, Resumed};
+use warren_federation::{Event, Fmuc, Loss, PeeringEvent, PeeringReason, Restriction, Resumed, protocol};
 use warren_model::{Direction, PeeringState, PeeringStatus, Row};
 use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
@@ -40,8 +40,8 @@ impl Joins<'_> {
             first.map(|first| render::presence_content(&self.room.info, peer, &first.presence)).unwrap_or_default();
         let relayed = first.is_some_and(|first| !first.is_local());
         let first = first.map(|first| (first.sessions[0].jid.clone(), first.nick.clone()));
-        let (always, full_archive) = (self.policy().always_joins(peer), self.topology().requests_full_archive(peer));
-        if first.is_none() && !always {
+        let full_archive = self.topology().requests_full_archive(peer);
+        if first.is_none() && !self.policy().always_joins(peer) {
             return;
         }
         let behind = self.room.resumption().time_behind();
@@ -66,10 +66,10 @@ impl Joins<'_> {
         if self.policy().may_be_warren(peer) {
             let mode = if self.room.info.is_replica() { "replica" } else { "primary" };
             let offered = self.sender().offered_extensions(peer);
-            let peering = El::ns("peering", ns::WARREN_FMUC)
+            let peering = protocol::opening("peering")
                 .attr("mode", mode)
                 .attr("node", self.room.info.instance().to_string())
-                .attr_opt("always", always.then_some("true"))
+                .attr_opt("always", self.policy().asks_to_stay(peer).then_some("true"))
                 .attr_opt("fallback", self.policy().candidates_preferred_over(peer).next().map(|_| "true"))
                 .attr_opt("namespace", self.room.info.config().namespace().filter(|_| self.policy().is_equal(peer)))
                 .attr_opt("all", full_archive.then_some("true"));

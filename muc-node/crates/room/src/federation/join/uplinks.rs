@@ -31,6 +31,24 @@ impl Joins<'_> {
         }
     }
 
+    /// Called after a local user's join. A room that was declared before its upstream room has been rejected while it
+    /// was empty, and its first user should not wait for the end of that backoff.
+    pub(in crate::federation) fn retry_rejected_uplinks(&mut self) {
+        if self.room.occupants.local_len() > 1 || !self.topology().path_to_root().is_empty() {
+            return;
+        }
+        let is_rejected = |peer: &&BareJid| {
+            self.room.federation.peering_state(peer) == Some(PeeringState::Rejected)
+                && self.room.federation.has_uplink_to(peer)
+                && self.topology().is_eligible_upstream(peer)
+                && !self.policy().is_equal(peer)
+                && !self.policy().follows(peer)
+        };
+        for peer in self.room.federation.peers().filter(is_rejected).cloned().collect::<Vec<_>>() {
+            self.drive_peering(&peer, Event::RejoinRequested);
+        }
+    }
+
     /// If this room needs an upstream room, joins the most preferred configured one that has not failed.
     pub(in crate::federation) fn select_uplink(&mut self) {
         let failover_after = self.room.info.config().uplink().map(|uplink| uplink.failover_after).unwrap_or_default();

@@ -49,6 +49,9 @@ impl Sequence<'_> {
             self.room.sender().presence().schedule_totals();
         }
         if may_need_uplink {
+            if logged.row.ingress.is_none() {
+                self.room.joins().retry_rejected_uplinks();
+            }
             self.room.joins().select_uplink();
         }
     }
