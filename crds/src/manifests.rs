@@ -166,6 +166,12 @@ fn unreadable_file(file: &Path, message: String, remedy: &str) -> Diagnostic {
     }
 }
 
+/// A failed `render > room.yaml` leaves an empty file, and applying it would remove the objects that it used to declare.
+fn empty_path(path: &Path) -> Diagnostic {
+    let remedy = "check the command that wrote it; to remove the objects that it declared, delete it";
+    unreadable_file(path, "is empty: it declares no objects".to_owned(), remedy)
+}
+
 /// The file and document that declare an object.
 struct Source<'a> {
     file: &'a Path,
@@ -189,12 +195,14 @@ pub fn parse(files: &[(PathBuf, Vec<u8>)]) -> Manifests {
             }
         };
         let lines: Vec<_> = text.lines().collect();
+        let mut is_empty = true;
         for (at, source_document) in split::documents(&text).into_iter().enumerate() {
             let number = at + 1;
             let mut tree = match Node::parse(&source_document.text) {
                 Ok(Some(tree)) => tree,
                 Ok(None) => continue,
                 Err(mut e) => {
+                    is_empty = false;
                     let remedy = text::explain(&mut e, &source_document.text);
                     let mut diagnostic = unreadable_file(file, e.message, remedy);
                     diagnostic.document = Some(number);
@@ -206,6 +214,7 @@ pub fn parse(files: &[(PathBuf, Vec<u8>)]) -> Manifests {
             };
             tree.shift(source_document.line_offset);
             for node in document::objects(tree) {
+                is_empty = false;
                 let resource = document::identify(&node);
                 let named = resource.clone().filter(|r| !r.name.is_empty());
                 let first = named.as_ref().and_then(|r| sources.get(r));
@@ -238,6 +247,9 @@ pub fn parse(files: &[(PathBuf, Vec<u8>)]) -> Manifests {
                     remedy: fault.remedy,
                 }));
             }
+        }
+        if is_empty {
+            manifests.diagnostics.push(empty_path(file));
         }
     }
     finish(&mut manifests, &sources, &faulty);

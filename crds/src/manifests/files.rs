@@ -7,7 +7,7 @@ use std::{fs, io};
 use warren_model::ObjectName;
 
 use super::node::Node;
-use super::{Diagnostic, Severity, document, split, text, unreadable_file};
+use super::{Diagnostic, Severity, document, empty_path, split, text, unreadable_file};
 use crate::GROUP;
 use crate::problem::Reason;
 
@@ -110,7 +110,8 @@ impl Listing {
         let (mut visited, mut inspected) = (BTreeSet::new(), 0);
         while let Some((directory, skip)) = queue.pop_front() {
             let entries = match entries(&directory, &mut visited) {
-                Ok(entries) => entries,
+                Ok(Some(entries)) => entries,
+                Ok(None) => continue,
                 Err(error) if directory == root => return Err(error),
                 Err(error) => {
                     let message = format!("cannot be read: {error}");
@@ -119,6 +120,9 @@ impl Listing {
                     continue;
                 }
             };
+            if entries.is_empty() && skip.is_none() && directory != root {
+                listing.diagnostics.push(empty_path(&directory));
+            }
             inspected += if skip.is_some() { entries.len() } else { 0 };
             if inspected > MAX_INSPECTED_ENTRIES {
                 let message = "has too many files in subdirectories to check them all for skipped manifests";
@@ -155,13 +159,13 @@ impl Listing {
     }
 }
 
-/// Returns the sorted entries of a directory. Returns an empty set if the directory was already visited under another
+/// Returns the sorted entries of a directory. Returns `None` if the directory was already visited under another
 /// path, which a symbolic link can cause.
-fn entries(directory: &Path, visited: &mut BTreeSet<PathBuf>) -> io::Result<BTreeSet<PathBuf>> {
+fn entries(directory: &Path, visited: &mut BTreeSet<PathBuf>) -> io::Result<Option<BTreeSet<PathBuf>>> {
     if !visited.insert(fs::canonicalize(directory)?) {
-        return Ok(BTreeSet::new());
+        return Ok(None);
     }
-    fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect()
+    fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>().map(Some)
 }
 
 fn has_extension(path: &Path, equal: fn(&str, &str) -> bool) -> bool {

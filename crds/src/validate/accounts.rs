@@ -105,6 +105,10 @@ pub(super) fn resolve(
     let text = text.replace("\r\n", "\n");
     let lines = (1..).zip(text.split(['\n', '\r']).map(str::trim_start));
     let lines: Vec<(u32, &str)> = lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')).collect();
+    if lines.is_empty() {
+        let remedy = "check the command that wrote it; to delete all declared accounts, delete accountsSecretRef";
+        refuse(format!("{source} lists no accounts"), remedy);
+    }
     if lines.len() > MAX_ACCOUNTS {
         let message = format!("{source} lists {} accounts, and the limit is {MAX_ACCOUNTS}", lines.len());
         refuse(message, "create further accounts with `muc-node account add`, or use oidc");

@@ -225,3 +225,40 @@ async fn declaration_stored_by_an_earlier_release_does_not_open_its_room() {
     node.wait_for_log("keeps its current setting instead of the default of spec.config.membersOnly").await;
     assert!(!archive_is_public(&mut link).await);
 }
+
+/// What a failed command can leave in a file.
+const EMPTY_TEXTS: [&str; 6] = ["", " \n\t\r\n", "# rendered\n", "\u{feff}", "---\n", "\0\0\0\0"];
+
+#[tokio::test]
+async fn empty_manifest_destroys_no_room() {
+    let (_acceptor, site, node, _link) = destroyable_room().await;
+    let empty_documents =
+        ["---\n# none\n---\n...\n", "null\n", "~", "{}", "[]", "{apiVersion: v1, kind: List, items: []}"];
+    for text in EMPTY_TEXTS.into_iter().chain(empty_documents) {
+        site.write_manifest("tea.yaml", text);
+        let checked = check(&site, &[]).await;
+        assert!(checked.code == 1 && checked.out.contains("tea.yaml:"), "{text:?}: {}", checked.out);
+    }
+    site.write_manifest("tea.yaml", "");
+    reload(&node, "declares no objects").await;
+
+    fs::remove_file(site.manifests().join("tea.yaml")).unwrap();
+    fs::create_dir(site.manifests().join("rooms")).unwrap();
+    let checked = check(&site, &["--recursive"]).await;
+    assert!(checked.code == 1 && checked.out.contains("rooms: error: is empty"), "{}", checked.out);
+    let checked = check(&site, &[]).await;
+    assert!(checked.out.contains(&format!("destroy {TEA}")), "the room still exists: {}", checked.out);
+}
+
+#[tokio::test]
+async fn empty_list_of_accounts_deletes_no_account() {
+    let mut site = warren_testkit::site::Site::new("hq.lit").await;
+    site.start().await;
+    for text in EMPTY_TEXTS {
+        let data = serde_json::json!({"all": text});
+        let secret = serde_json::json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "accounts"}, "stringData": data});
+        site.write("accounts.yaml", &secret.to_string());
+        site.assert_fails("reload", "accountsSecretRef").await;
+    }
+    site.login("alice").await.unwrap();
+}
