@@ -80,7 +80,9 @@ pub struct Post {
 
 impl Post {
     /// The maximum length of [`Self::text`].
-    pub const MAX_TEXT_CHARS: usize = 4096;
+    pub const MAX_TEXT_CHARS: usize = 32 * Self::MAX_MESSAGE_CHARS;
+    /// A longer text becomes several messages. An urgent one must cross a slow link quickly.
+    pub const MAX_MESSAGE_CHARS: usize = 4096;
     /// The maximum length of [`Self::alerts`].
     pub const MAX_ALERTS: usize = 10_000;
 }

@@ -214,8 +214,13 @@ async fn read_message(
         refusal
     })?;
     let content_type = request.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    payload::to_message(content_type, &body, urgent_posts)
-        .map_err(|error| Refusal::new(StatusCode::BAD_REQUEST, error.to_string()))
+    payload::to_message(content_type, &body, urgent_posts).map_err(|error| {
+        let is_too_long = matches!(error, payload::Error::TooLong(_));
+        Refusal::new(
+            if is_too_long { StatusCode::PAYLOAD_TOO_LARGE } else { StatusCode::BAD_REQUEST },
+            error.to_string(),
+        )
+    })
 }
 
 fn unconfirmed() -> Refusal {

@@ -1,5 +1,7 @@
 //! Posts to a webhook over HTTP.
 
+use warren_testkit::peers::xml::body_of;
+
 use super::alerts::URGENT;
 use super::client::http;
 use super::site::{ROOM, TOKEN, WebSite};
@@ -21,6 +23,29 @@ async fn post_with_the_token_is_stored_and_delivered() {
     assert_eq!(http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &[], slack).await.status, 200);
     assert!(ann.skip_to("from Slack").await.contains("/Alertmanager"));
     assert!(!site.node().log().contains(TOKEN));
+}
+
+#[tokio::test]
+async fn long_post_is_delivered_whole_or_refused() {
+    let site = WebSite::on_loopback("").await;
+    let mut ann = site.occupant().await;
+    let request = format!("POST /hooks/ops/alerts/{TOKEN}");
+    let lines: Vec<_> = (0..150).map(|n| format!("line {n} of the build's log: {}", "é".repeat(40))).collect();
+    for (text, separator) in [(lines.join("\n"), "\n"), ("0123456789".repeat(1000), "")] {
+        assert_eq!(http(site.addr, &request, &[], &text).await.status, 200);
+        assert_eq!(http(site.addr, &request, &[], "the end").await.status, 200);
+        let mut bodies = Vec::new();
+        loop {
+            let message = ann.expect("a post", |stanza| body_of(stanza).is_some()).await.unwrap();
+            match body_of(&message).unwrap() {
+                body if body == "the end" => break,
+                body => bodies.push(body),
+            }
+        }
+        assert_eq!(bodies.join(separator), text);
+    }
+    let refused = http(site.addr, &request, &[], &"x".repeat(200_000)).await;
+    assert!(refused.status == 413 && refused.json()["error"].as_str().unwrap().contains("nothing was stored"));
 }
 
 #[tokio::test]

@@ -115,7 +115,9 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
     let nick = Nick::from(&*webhook.nick);
     let author = Jid::new(&format!("{LOCALPART_PREFIX}{}@{}/webhook", post.webhook, post.domain))
         .map_err(|error| Error::Invalid(format!("the webhook has no valid address: {error}")))?;
-    if is_in_history(room, &author, &post.id) {
+    let parts = split(post);
+    // All parts are committed together, and the last one stays in the history for longest.
+    if parts.last().is_some_and(|last| is_in_history(room, &author, &last.id)) {
         return Ok(PostOutcome::Stored);
     }
     if room.info.is_replica() && room.topology().refuses_new_messages() {
@@ -123,19 +125,50 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
     }
     rename_lookalikes(room, &nick);
 
+    let outcomes: Vec<_> = parts.iter().map(|part| post_part(room, part, &author, &nick)).collect();
+    Ok(outcomes.into_iter().next().unwrap_or(PostOutcome::Stored))
+}
+
+/// Divides a post into messages, at line breaks where possible. Only the first has the post's id, urgency and alerts.
+fn split(post: &Post) -> Vec<Post> {
+    let mut parts = Vec::new();
+    let mut rest = post.text.as_str();
+    while !rest.is_empty() {
+        let (text, remainder) = match rest.char_indices().nth(Post::MAX_MESSAGE_CHARS) {
+            Some((end, _)) => match rest[..end].rfind('\n').filter(|at| *at > end / 2) {
+                Some(line_break) => (&rest[..line_break], &rest[line_break + 1..]),
+                None => rest.split_at(end),
+            },
+            None => (rest, ""),
+        };
+        let is_first = parts.is_empty();
+        parts.push(Post {
+            webhook: post.webhook.clone(),
+            domain: post.domain.clone(),
+            id: if is_first { post.id.clone() } else { format!("{}-{}", post.id, parts.len() + 1) },
+            text: text.to_owned(),
+            urgent: is_first && post.urgent,
+            alerts: if is_first { post.alerts.clone() } else { Vec::new() },
+        });
+        rest = remainder;
+    }
+    parts
+}
+
+fn post_part(room: &mut Room, post: &Post, author: &Jid, nick: &Nick) -> PostOutcome {
     let head = Head { id: Some(post.id.as_str().into()), ..Head::new(MessageType::Groupchat) };
     let (content, is_downgraded) = compose(room, &author.to_bare(), post);
     if room.info.is_replica() {
-        room.federation().sequence().forward_to_primary(Stanza::new(head, content), &author, &nick, LogKind::Message);
-        if !is_in_history(room, &author, &post.id) {
-            return Ok(if is_downgraded { PostOutcome::ForwardedNotUrgent } else { PostOutcome::Forwarded });
+        room.federation().sequence().forward_to_primary(Stanza::new(head, content), author, nick, LogKind::Message);
+        if !is_in_history(room, author, &post.id) {
+            return if is_downgraded { PostOutcome::ForwardedNotUrgent } else { PostOutcome::Forwarded };
         }
     } else {
         let known = message::Precomputed::default();
-        let logged = message::log_local_message(room, (&head, &content), &author, &nick, LogKind::Message, known);
+        let logged = message::log_local_message(room, (&head, &content), author, nick, LogKind::Message, known);
         message::publish(room, &logged, &content);
     }
-    Ok(if is_downgraded { PostOutcome::StoredNotUrgent } else { PostOutcome::Stored })
+    if is_downgraded { PostOutcome::StoredNotUrgent } else { PostOutcome::Stored }
 }
 
 /// Updates the incidents. Returns the message, and whether the rate limit has kept it from being urgent.

@@ -1,6 +1,6 @@
 //! Converts the body of a webhook request into a message. The module is public for the fuzz target.
 //!
-//! Few senders repeat a refused post, so a body that is too long or slightly malformed is repaired instead.
+//! Few senders repeat a refused post, so a body that is slightly malformed is repaired instead.
 
 mod alertmanager;
 mod alerts;
@@ -16,7 +16,7 @@ mod text;
 
 use serde_json::Value;
 use warren_model::UrgentPosts;
-use warren_node::admin::{Alert, AlertState};
+use warren_node::admin::{Alert, AlertState, Post};
 
 use self::alerts::Member;
 use self::charset::Charset;
@@ -29,6 +29,12 @@ pub enum Error {
     /// The body is binary data.
     #[error("the body is not text: send it uncompressed, and post a link instead of a file")]
     NotText,
+    /// The text has this many characters.
+    #[error(
+        "the text has {0} characters and the limit is {max}, so nothing was stored: post less, or a link",
+        max = Post::MAX_TEXT_CHARS
+    )]
+    TooLong(usize),
     /// The body should be JSON, and is not.
     #[error("the JSON is invalid ({0}): to post it as it is, send Content-Type: text/plain")]
     InvalidJson(String),
@@ -68,10 +74,10 @@ impl From<String> for Message {
     }
 }
 
-/// Returns a text that is not empty, fits into a message and has only characters that XML allows.
+/// Returns a text that is not empty, fits into a post and has only characters that XML allows.
 ///
 /// # Errors
-/// If the body is malformed beyond repair, or has no text.
+/// If the body is malformed beyond repair, or has no text or too much.
 pub fn to_text(content_type: &str, body: &[u8]) -> Result<String, Error> {
     Ok(to_message(content_type, body, None)?.text)
 }
@@ -92,7 +98,11 @@ fn extract(content_type: &str, body: &[u8], urgent: Option<&UrgentPosts>) -> Res
     if headers::lists(content_type, "text/plain") {
         // A notification with the wrong type still pages.
         let value = json::parse(&text).unwrap_or_default();
-        return Ok(with_alerts(text, &value, &alerts::group(&value, urgent), urgent));
+        let group = alerts::group(&value, urgent);
+        if !group.is_empty() && text.chars().count() > Post::MAX_MESSAGE_CHARS {
+            return from_json(&text, urgent);
+        }
+        return Ok(with_alerts(text, &value, &group, urgent));
     }
     if text.trim_start().starts_with('{') {
         return from_json(&text, urgent);

@@ -124,10 +124,15 @@ async fn group_of_a_thousand_alerts_arrives_through_both_receivers() {
     let site = WebSite::on_loopback("").await;
     let mut ann = site.occupant().await;
     let alertmanager = Alertmanager::start(&site, "1s").await;
-    for (name, omission) in [("DiskFull", "- and 990 more"), ("SlowQueries", "characters omitted")] {
-        alertmanager.report((0..1000).map(|instance| alert(name, instance, FIRING))).await;
-        let message = ann.skip_to(&format!("[FIRING:1000] {name}")).await;
-        assert!(message.contains("Only 2 % are free") && message.contains(omission), "{message}");
+    alertmanager.report((0..1000).map(|instance| alert("DiskFull", instance, FIRING))).await;
+    let message = ann.skip_to("[FIRING:1000] DiskFull").await;
+    assert!(message.contains("Only 2 % are free") && message.contains("- and 990 more"), "{message}");
+
+    // The Slack receiver sends a text with all alerts, which becomes several messages.
+    alertmanager.report((0..1000).map(|instance| alert("SlowQueries", instance, FIRING))).await;
+    let mut text = ann.skip_to("[FIRING:1000] SlowQueries").await;
+    while text.matches("Only 2 % are free").count() < 1000 {
+        text.push_str(&ann.skip_to("Only 2 % are free").await);
     }
 }
 

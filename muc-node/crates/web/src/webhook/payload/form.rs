@@ -28,7 +28,10 @@ impl Form {
         };
         let mut fields = Vec::new();
         let mut rest = body;
-        while !rest.is_empty() && fields.len() < MAX_FIELDS {
+        while !rest.is_empty() {
+            if fields.len() == MAX_FIELDS {
+                return None;
+            }
             let (name, tail) = split_name(rest)?;
             let mut end = (0..tail.len()).find(|&at| starts_field(&tail[at..])).unwrap_or(tail.len());
             // Unencoded JSON can contain a URL with a query.

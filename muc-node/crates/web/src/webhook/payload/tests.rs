@@ -80,19 +80,10 @@ fn body_without_text_is_refused() {
 }
 
 #[test]
-fn long_text_keeps_its_start_and_end_and_states_the_omission() {
+fn long_text_is_whole_or_refused() {
     let longest = "é".repeat(Post::MAX_TEXT_CHARS);
     assert_eq!(text("", &longest), longest);
-    for long in [format!("{longest}é"), format!("first\n{}last", "é line\n".repeat(5000))] {
-        let shortened = text("", &long);
-        let (head, rest) = shortened.split_once("\n[… ").unwrap();
-        let (omitted, tail) = rest.split_once(" characters omitted …]\n").unwrap();
-        assert!(long.starts_with(head) && long.ends_with(tail) && shortened.chars().count() <= Post::MAX_TEXT_CHARS);
-        assert_eq!(
-            head.chars().count() + omitted.parse::<usize>().unwrap() + tail.chars().count(),
-            long.chars().count()
-        );
-    }
+    assert_eq!(to_text("", format!("{longest}é").as_bytes()), Err(Error::TooLong(Post::MAX_TEXT_CHARS + 1)));
 }
 
 #[test]

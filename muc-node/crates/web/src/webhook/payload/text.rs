@@ -4,12 +4,6 @@ use warren_node::admin::Post;
 
 use super::Error;
 
-/// The part of a long text that is kept from its end, where logs have the error and senders have their links.
-const TAIL_CHARS: usize = 800;
-/// The rest of a message is left for the note about the omission.
-const HEAD_CHARS: usize = Post::MAX_TEXT_CHARS - TAIL_CHARS - 64;
-/// A cut moves to a line break that is at most this far away.
-const MAX_CUT_SHIFT_BYTES: usize = 200;
 /// A text with more unprintable characters is binary data, if they are also more than a quarter of it.
 const TOLERATED_UNPRINTABLE_CHARS: usize = 16;
 
@@ -33,7 +27,7 @@ pub(super) fn link(label: &str, url: &str) -> String {
     }
 }
 
-/// Removes terminal colours, replaces other control characters, and shortens the text to the limit of a message.
+/// Removes terminal colours, and replaces other control characters.
 pub(super) fn finish(text: &str) -> Result<String, Error> {
     let text: String = strip_ansi(text).replace("\r\n", "\n").trim().chars().map(printable).collect();
     let length = text.chars().count();
@@ -42,7 +36,7 @@ pub(super) fn finish(text: &str) -> Result<String, Error> {
         0 => Err(Error::Empty),
         _ if unprintable > TOLERATED_UNPRINTABLE_CHARS.max(length / 4) => Err(Error::NotText),
         1..=Post::MAX_TEXT_CHARS => Ok(text),
-        _ => Ok(shorten(&text)),
+        _ => Err(Error::TooLong(length)),
     }
 }
 
@@ -65,21 +59,4 @@ fn printable(c: char) -> char {
         _ if c.is_control() => char::REPLACEMENT_CHARACTER,
         _ => c,
     }
-}
-
-fn shorten(text: &str) -> String {
-    let mut head = &text[..text.char_indices().nth(HEAD_CHARS).map_or(0, |(at, _)| at)];
-    let mut tail = &text[text.char_indices().nth_back(TAIL_CHARS - 1).map_or(text.len(), |(at, _)| at)..];
-    if let Some((whole_lines, cut)) = head.rsplit_once('\n')
-        && cut.len() <= MAX_CUT_SHIFT_BYTES
-    {
-        head = whole_lines;
-    }
-    if let Some((cut, whole_lines)) = tail.split_once('\n')
-        && cut.len() <= MAX_CUT_SHIFT_BYTES
-    {
-        tail = whole_lines;
-    }
-    let omitted = text[head.len()..text.len() - tail.len()].chars().count();
-    format!("{head}\n[… {omitted} characters omitted …]\n{tail}")
 }
