@@ -199,8 +199,9 @@ pub struct FederationPeerSpec {
     pub remote_kick: Option<RemoteKick>,
 
     /// What happens to the local copy of a message that a moderator on the peer removes (XEP-0425), regardless of its
-    /// author. Honour: it is deleted. Hide (default): it is hidden from users, and its files are deleted, but its text
-    /// remains in the room log. Ignore: it stays visible, and the peer's moderators are notified of that.
+    /// author. Honour: it is deleted. Hide: it is hidden from users and its files are deleted, but its text remains in
+    /// the room log for six to seven days. Ignore: it stays visible, and the peer's moderators are notified of that.
+    /// Default Honour with auth.pairing, and otherwise Hide.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote_moderation: Option<RemoteModeration>,
 
@@ -352,8 +353,8 @@ pub enum RemoteKick {
     Ignore,
 }
 
-/// How a peer's moderation affects a message. Honour: it is deleted. Hide: it remains only in the room log. Ignore: it
-/// stays visible.
+/// How a peer's moderation affects a message. Honour: it is deleted. Hide: it remains only in the room log, for up to a
+/// week. Ignore: it stays visible.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum RemoteModeration {
     Honour,

@@ -12,6 +12,7 @@ mod hub_change;
 mod identity;
 mod link;
 mod members;
+mod moderation;
 mod site_loss;
 mod standby;
 pub mod survival;

@@ -252,7 +252,8 @@ pub enum RemoteKick {
 pub enum RemoteModeration {
     /// The message is deleted.
     Honour,
-    /// The message is hidden from users but stays in the room log, so a malicious peer cannot destroy data.
+    /// The message is hidden from users but stays in the room log for up to a week, so that an administrator can
+    /// export what a malicious peer has removed.
     #[default]
     Hide,
     /// The message stays visible.

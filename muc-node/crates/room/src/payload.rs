@@ -63,9 +63,12 @@ pub struct Message {
     pub content: ByteBuf,
     /// The serialised `<retracted/>` element (XEP-0424). After a retraction or a moderation, clients get this element
     /// instead of `content`, and the room normally clears `content`. The room keeps `content` only if another site
-    /// moderated the message and this room is configured to hide such messages without deleting them.
+    /// moderated the message and this room is configured to hide such messages at first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retracted: Option<ByteBuf>,
+    /// When the room clears the `content` of such a hidden message.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hidden_until: Option<UnixMs>,
     /// The message overtook older ones on its way from another site. A [`Turn`] follows when those have arrived.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub early: bool,

@@ -136,7 +136,7 @@ impl Room {
         room.info.complete_deletion(&room.log, &mut room.outbox);
         room.federation().resume();
         room.federation().sharing().maintain_sharing();
-        retract::resume(&mut room, &messages);
+        retract::resume(&mut room, &rows.records, &messages);
         feature::push::resume(&mut room, &rows.records);
         if !room.log.order().runs().is_empty() && retract::may_have_older_messages(&room.info, &messages) {
             room.federation().repair().reload_join_history();
@@ -225,6 +225,7 @@ impl Room {
                 archive::start_queued_queries(self);
                 feature::notify::send_late_mentions(self);
                 feature::push::send_due(self);
+                retract::delete_due_texts(self);
                 self.federation().tick();
                 create::unlock_if_due(self);
                 self.federation().sharing().end_if_upstream_unavailable();

@@ -108,6 +108,27 @@ pub const FORGET_DEFAULTS: Step = Step::new(
         WHERE kind <> 2 AND (body NOT LIKE '%"max_bytes":false%' OR body LIKE '%"claim":"Reservation"%')"#,
 );
 
+/// Expands to the step that makes a node load each room with hidden messages, which then deletes their text.
+///
+/// `$is_hidden` tests whether `payload`, in CBOR, has the key `retracted` and lacks an empty `content`. `$empty` is an
+/// empty byte string.
+macro_rules! expire_hidden_texts {
+    ($is_hidden:literal, $empty:literal) => {
+        Step::new(
+            "schedule the deletion of hidden texts",
+            concat!(
+                "INSERT INTO room_record (room, key, body) SELECT room, key, ",
+                $empty,
+                " FROM (SELECT DISTINCT room FROM log WHERE ",
+                $is_hidden,
+                ") AS rooms, (SELECT 'hidden-texts' AS key UNION SELECT 'awake') AS keys ",
+                "WHERE room IN (SELECT id FROM room) ON CONFLICT DO NOTHING",
+            ),
+        )
+    };
+}
+pub(crate) use expire_hidden_texts;
+
 /// Expands to the SQL query that fills the `legacy_room` table. For each room, the query yields the last log position
 /// that release 83d0614 wrote. That release issued shorter message ids, and the messages up to that position must keep
 /// those ids.

@@ -265,7 +265,9 @@ impl ExportedMessage {
         let payload = Payload::Message(Message {
             id: self.client_id,
             lang: self.lang,
-            content: content.bytes().to_vec().into(),
+            // The text of a hidden message stays in the export. Nothing would delete it from the store.
+            content: if is_retracted { Vec::new() } else { content.bytes().to_vec() }.into(),
+            hidden_until: None,
             retracted: tombstone.map(|tombstone| tombstone.bytes().to_vec().into()),
             early: false,
             written_at: None,

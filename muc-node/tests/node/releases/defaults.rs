@@ -2,6 +2,7 @@
 
 use rusqlite::Connection;
 use warren_model::Retention;
+use warren_room::payload::{Message, Payload};
 use warren_room::{Site, stored_config, undeclared_retention};
 use warren_store::{Options, Reader, Sqlite};
 
@@ -132,4 +133,21 @@ async fn store_of_83d0614_stays_closed_until_its_manifests_state_the_former_defa
     assert!(network.archive("stranger@faraway.lit/s", TEA, &[]).await.is_err());
     let response = network.join("dodo@wonderland.lit/d", "new@rooms.wonderland.lit").await;
     assert_eq!(response[0].attr("type"), Some("error"));
+}
+
+#[tokio::test]
+async fn migration_finds_exactly_the_rooms_with_hidden_texts() {
+    let restored = Fixture::named("0bb0108a/sqlite").restore("wonderland").await;
+    let db = Connection::open(restored.site.store_path()).unwrap();
+    for (room, content) in [("tea", "<body>hidden</body>"), ("club", "")] {
+        let retracted = Some(b"<retracted/>".to_vec().into());
+        let message = Message { content: content.as_bytes().to_vec().into(), retracted, ..Message::default() };
+        let sql = "UPDATE log SET payload = ?1 WHERE room = (SELECT id FROM room WHERE localpart = ?2) \
+                   AND instr(payload, '<body')";
+        assert!(db.execute(sql, (Payload::Message(message).encode(), room)).unwrap() > 0);
+    }
+    let mut store = Sqlite::open(restored.site.store_path(), Options::default()).unwrap();
+    let sql = "SELECT group_concat(localpart) FROM room, room_record WHERE id = room AND key = 'hidden-texts'";
+    assert_eq!(db.query_row(sql, [], |row| row.get(0)), Ok("tea".to_owned()));
+    assert!(store.occupied().unwrap().iter().any(|room| room.as_str() == TEA));
 }

@@ -5,7 +5,9 @@
 
 use std::collections::BTreeMap;
 
-use warren_model::{AuthMethod, NamedStandby, PeerConfig, PeerStreams, ServiceConfig, Transport, Vouch};
+use warren_model::{
+    AuthMethod, NamedStandby, PeerConfig, PeerStreams, RemoteModeration, ServiceConfig, Transport, Vouch,
+};
 
 /// The peers as the rooms must see them, by domain.
 pub(super) fn effective<'a>(
@@ -29,6 +31,13 @@ pub(super) fn effective<'a>(
             continue;
         }
         let mut peer = original.clone();
+        // Paired sites have one administration, so a moderator's deletion is final on both.
+        if peer.streams.pairing.is_some()
+            && peer.remote.moderation_unset
+            && peer.remote.moderation == RemoteModeration::Hide
+        {
+            peer.remote.moderation = RemoteModeration::Honour;
+        }
         if uses_component && !peer.suspended && restricts_authentication(&peer.streams) {
             tracing::warn!(
                 peer = %domain,

@@ -127,6 +127,7 @@ pub(crate) fn log_local_message(
                 origin: None,
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
+                hidden_until: None,
                 early: false,
                 recovered: false,
                 late: false,

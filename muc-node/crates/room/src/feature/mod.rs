@@ -143,14 +143,15 @@ impl FeatureState {
         self.members.on_append(&logged.row);
     }
 
-    /// The earliest time at which the room can answer a rate-limited join, start a queued archive query or notify of
-    /// late mentions.
+    /// The earliest time at which the room can answer a rate-limited join, start a queued archive query, notify of
+    /// late mentions or delete a hidden text.
     pub(crate) fn deadline(&self, outbox: &Outbox) -> Option<Duration> {
         self.pending_joins
             .deadline(outbox)
             .into_iter()
             .chain(self.archive.deadline())
             .chain(self.notifier.deadline())
+            .chain(self.retractions.deadline(outbox.now()))
             .min()
     }
 

@@ -2,16 +2,18 @@
 //! replace it with a tombstone.
 
 mod corrections;
+mod hidden;
 mod scan;
 mod targets;
 mod versions;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use jid::Jid;
 use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{ArchiveRef, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
+use warren_model::{ArchiveRef, Now, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
 use warren_xmpp::{Condition, Content, El, ErrorType, Stanza, ns};
 
 use self::corrections::Corrections;
@@ -27,6 +29,7 @@ use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, HISTORY_WINDOW, Occupants, Outbox, RoomInfo, RoomLog, RoomView, content_len};
 use crate::store_tools::imported_occupant_id;
 
+pub(crate) use self::hidden::{delete_due_texts, keep_text_for_now};
 pub(crate) use self::targets::Arrival;
 
 /// The limit on a room's concurrent store lookups of messages to retract.
@@ -69,6 +72,7 @@ pub(crate) struct Retractions {
     /// stops during a lookup.
     unapplied_after: Option<Seq>,
     scans: scan::Scans,
+    hidden: hidden::HiddenTexts,
     /// The corrections that were logged while `running` was not empty. A read that started earlier misses them.
     unread_corrections: Vec<Arc<DecodedRow>>,
     removed_ids: RemovedIds,
@@ -91,6 +95,10 @@ impl Retractions {
         {
             self.unread_corrections.push(logged.clone());
         }
+    }
+
+    pub(super) fn deadline(&self, now: Now) -> Option<Duration> {
+        self.hidden.deadline(now)
     }
 
     fn mark_unapplied_from(&mut self, seq: Seq) {
@@ -165,6 +173,8 @@ enum Search {
     Corrections(Corrections),
     /// Scans the log after this position for retractions whose target messages have not been replaced yet.
     Unapplied(Seq),
+    /// Reads the messages after this position, to delete hidden texts.
+    Hidden(Seq),
     /// Finds the log position of the first message within [`RECOVERY_WINDOW_MS`] of the newest one.
     RecoveryStart,
 }
@@ -249,9 +259,15 @@ pub(super) fn find_message(room: &mut Room, id: &str, purpose: LookupPurpose) ->
 
 /// Completes interrupted retractions after the room was loaded with `messages`, its newest messages. The node that ran
 /// the room before may have stopped after logging a retraction but before replacing the retracted message.
-pub(crate) fn resume(room: &mut Room, messages: &[Arc<DecodedRow>]) {
+pub(crate) fn resume(room: &mut Room, records: &[RecordRow], messages: &[Arc<DecodedRow>]) {
+    hidden::restore(room, records);
     let Parts { view, federation, features, outbox } = room.split();
     features.retractions.recover(messages, view, federation, outbox);
+}
+
+/// Whether the room has yet to delete the text of a hidden message.
+pub(crate) fn has_hidden_texts(room: &Room) -> bool {
+    !room.features.retractions.hidden.is_empty()
 }
 
 /// Whether the room log may hold messages older than `messages`. A room loads only its newest messages, up to the count
@@ -297,6 +313,7 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
             let found = if let QueryResult::Candidates(found) = answer { Some(std::mem::take(found)) } else { None };
             corrections.on_page(room, found.unwrap_or_default());
         }
+        Search::Hidden(after) => hidden::on_page(room, after, last, &rows),
         Search::RecoveryStart => {
             if let QueryResult::Positions(found) = answer
                 && let Some(seq) = found.first().copied().flatten()
@@ -333,6 +350,7 @@ pub(crate) fn repeat_lookups(room: &mut Room) {
         match search {
             Search::Message(seq, purpose) => read_message(room, seq, purpose),
             Search::Corrections(corrections) => corrections.repeat(room),
+            Search::Hidden(after) => hidden::read_page(room, after),
             other => drop(room.features.retractions.running.insert(read, other)),
         }
     }
@@ -414,7 +432,7 @@ pub(super) fn tombstone_message(
     let (info, occupants) = (&room.info, &room.occupants);
     let Payload::Message(notice) = &retraction.payload else { return };
     let moderated = retraction.row.nick.is_empty();
-    let hidden = moderated
+    let is_hidden = moderated
         && retraction
             .row
             .ingress
@@ -454,7 +472,9 @@ pub(super) fn tombstone_message(
     retractions.removed_ids.add(message, &versions.ids, info, &mut room.outbox);
     for (version, mut updated) in removed {
         updated.retracted = Some(tombstone.clone().into());
-        if !hidden {
+        if is_hidden {
+            keep_text_for_now(room, version.row.seq, &mut updated);
+        } else {
             updated.content.clear();
             updated.mentions = None;
         }

@@ -15,7 +15,7 @@ use super::predecessors::{self, Heartbeat};
 use super::session::{Call, PgError, Wire};
 use super::write::{begin, end};
 use crate::StoreError;
-use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, legacy_rooms};
+use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, expire_hidden_texts, legacy_rooms};
 use crate::sql::{Columns, Shim};
 
 /// The version of the mapping from rooms to shards (`Shard::of`).
@@ -81,6 +81,10 @@ const STEPS: &[Step] = &[
     migration::FORGET_DEFAULTS,
     Step::new("add the protocol numbers of peers", crate::sql::peer_protocol::TABLE)
         .with_shims(&[crate::sql::peer_protocol::SHIM]),
+    expire_hidden_texts!(
+        r"position('\x69726574726163746564'::bytea IN payload) > 0 AND position('\x67636f6e74656e7440'::bytea IN payload) = 0",
+        "''::bytea"
+    ),
 ];
 
 fn latest_schema() -> u32 {

@@ -5,7 +5,7 @@ use std::path::Path;
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
 use crate::StoreError;
-use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, legacy_rooms};
+use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, expire_hidden_texts, legacy_rooms};
 use crate::sql::Shim;
 
 /// The `application_id` that identifies a Warren store: "Wrrn" in ASCII.
@@ -69,6 +69,10 @@ const STEPS: &[Step] = &[
     migration::FORGET_DEFAULTS,
     Step::new("add the protocol numbers of peers", crate::sql::peer_protocol::TABLE)
         .with_shims(&[crate::sql::peer_protocol::SHIM]),
+    expire_hidden_texts!(
+        "instr(payload, x'69726574726163746564') > 0 AND instr(payload, x'67636f6e74656e7440') = 0",
+        "x''"
+    ),
 ];
 
 /// Returns the schema version after all `STEPS`.

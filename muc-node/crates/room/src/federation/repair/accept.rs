@@ -327,6 +327,7 @@ impl Repair<'_> {
         self.clear_archived(&mut message, logged.row.kind, entry);
         if policy == Some(RemoteModeration::Hide) {
             message.content.clone_from(&old.content);
+            retract::keep_text_for_now(self.room, logged.row.seq, &mut message);
         }
         let mut row = LogRow { payload: Payload::Message(message).encode(), ..logged.row.clone() };
         if entry.state == State::Erased {

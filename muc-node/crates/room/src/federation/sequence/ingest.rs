@@ -138,6 +138,7 @@ impl Sequence<'_> {
                 origin: origin.clone(),
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
+                hidden_until: None,
                 recovered: false,
                 late: false,
                 early: fmuc.early.is_some(),

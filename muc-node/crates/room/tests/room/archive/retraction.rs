@@ -307,3 +307,79 @@ proptest! {
         }
     }
 }
+
+/// A room in which Hamlet, a moderator of a peer with the default policy, is present.
+fn room_with_remote_moderator() -> RoomHarness {
+    let mut harness = room_with(RemotePolicy::default(), RoomConfig::default());
+    harness.join(ALICE, "Alice");
+    harness.stanza(&format!(
+        "<presence from='elsinore@talk.denmark.lit/Hamlet' to='{ROOM}/Hamlet'><x xmlns='{}'/>\
+         <fmuc xmlns='http://isode.com/protocol/fmuc' from='hamlet@denmark.lit/a'/></presence>",
+        ns::MUC
+    ));
+    harness
+}
+
+fn moderate_remotely(harness: &mut RoomHarness, id: &str) {
+    harness.stanza(&format!(
+        "<message type='groupchat' from='elsinore@talk.denmark.lit' to='{ROOM}'><retract xmlns='{}' id='{id}'>\
+         <moderated xmlns='{}' by='elsinore@talk.denmark.lit/Hamlet'/></retract>\
+         <fmuc xmlns='http://isode.com/protocol/fmuc' from='elsinore@talk.denmark.lit'/></message>",
+        ns::RETRACT,
+        ns::MODERATE
+    ));
+}
+
+/// Lets days pass, with one tick on each.
+fn pass_days(harness: &mut RoomHarness, days: std::ops::RangeInclusive<u32>) {
+    for day in days {
+        harness.skip_to(crate::harness::NOW.mono + std::time::Duration::from_hours(24) * day);
+        harness.handle(Input::Tick);
+    }
+}
+
+#[test]
+fn each_hidden_text_is_deleted_after_its_own_week() {
+    let mut harness = room_with_remote_moderator();
+    let mut ids = Vec::new();
+    for text in ["first secret", "second secret", "third secret"] {
+        harness.send_message(ALICE, &format!("<body>{text}</body>"));
+        ids.extend(harness.logged_ids().pop());
+        for n in 0..150 {
+            harness.send_message(ALICE, &format!("<body>harmless {n}</body>"));
+        }
+    }
+    moderate_remotely(&mut harness, &ids[0]);
+    moderate_remotely(&mut harness, &ids[2]);
+    harness.skip_to(crate::harness::NOW.mono + std::time::Duration::from_hours(3 * 24));
+    moderate_remotely(&mut harness, &ids[1]);
+    assert!(harness.record_keys().contains(&warren_model::RecordRow::AWAKE.into()), "a restart must load the room");
+    harness.restart();
+    let stored = |harness: &RoomHarness| ["first s", "second s", "third s"].map(|text| harness.log_contains(text));
+    pass_days(&mut harness, 4..=5);
+    assert_eq!(stored(&harness), [true; 3]);
+    pass_days(&mut harness, 6..=7);
+    assert_eq!(stored(&harness), [false, true, false]);
+    pass_days(&mut harness, 8..=10);
+    assert_eq!(stored(&harness), [false; 3]);
+    assert!(harness.log_contains("harmless 0") && !harness.record_keys().contains(&"hidden-texts".into()));
+}
+
+#[test]
+fn text_that_an_earlier_release_has_hidden_is_deleted_within_a_week_of_the_upgrade() {
+    use warren_room::payload::Payload;
+
+    let mut harness = room_with_remote_moderator();
+    harness.send_message(ALICE, "<body>secret</body>");
+    let mut row = harness.log().pop().unwrap();
+    let Some(Payload::Message(mut message)) = Payload::decode(&row.payload) else { panic!("{row:?}") };
+    message.retracted = Some(format!("<retracted xmlns='{}'/>", ns::RETRACT).into_bytes().into());
+    row.payload = Payload::Message(message).encode();
+    let migrated = warren_model::RecordRow { key: "hidden-texts".into(), body: Vec::new() };
+    harness.commit(vec![warren_model::Row::UpsertLog(row), warren_model::Row::Record(migrated)]);
+    for (days, is_stored) in [(1..=5, true), (6..=7, false)] {
+        harness.restart();
+        pass_days(&mut harness, days);
+        assert_eq!(harness.log_contains("secret"), is_stored);
+    }
+}
