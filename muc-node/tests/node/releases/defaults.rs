@@ -59,7 +59,13 @@ async fn upgraded_site_deletes_only_where_a_manifest_sets_a_limit() {
 #[tokio::test]
 async fn omitting_the_archive_of_the_service_deletes_nothing() {
     let restored = Fixture::named("0bb0108a/sqlite").restore("wonderland").await;
-    let unlimited = restored.manifests.replace("  homeDomains:", "  archive: {maxMessages: 0}\n  homeDomains:");
+    // Only the rooms of users take their limits from the service.
+    let own_limit = |manifest: &str| {
+        let archive = if manifest.contains("title: tea\n") { "" } else { "  archive: {maxMessages: 0}\n" };
+        manifest.replace("  serviceRef:", &format!("{archive}  serviceRef:"))
+    };
+    let manifests: String = restored.manifests.split_inclusive("---\n").map(own_limit).collect();
+    let unlimited = manifests.replace("  homeDomains:", "  archive: {maxMessages: 0}\n  homeDomains:");
     restored.site.write_manifest("site.yaml", &unlimited);
     let node = restored.serve();
     node.wait_for_log("the manifests are applied").await;
@@ -67,7 +73,7 @@ async fn omitting_the_archive_of_the_service_deletes_nothing() {
     node.kill().await;
     let db = Connection::open(restored.site.store_path()).unwrap();
     let before = fill_rooms(&db);
-    run_retention(&restored, &restored.manifests).await;
+    run_retention(&restored, &manifests).await;
     assert!(entries(&db) >= before, "retention deleted {} entries", before - entries(&db));
 }
 
