@@ -75,6 +75,11 @@ impl MemberArgs {
         }
         Ok((name, self.ttl))
     }
+
+    /// The duration of a lease.
+    pub fn ttl(&self) -> Duration {
+        self.ttl
+    }
 }
 
 /// The state of this node's lease, which its heartbeats renew. The `member` thread writes it, and the event loop reads

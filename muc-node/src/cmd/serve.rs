@@ -287,6 +287,7 @@ async fn start_node(
     let settings = Settings {
         me,
         standalone: cluster.is_none(),
+        ttl: args.member.ttl(),
         epochs: opened.epochs,
         seed: entropy::bytes()?,
         lane: opened.lane,

@@ -125,6 +125,10 @@ impl OneWayMonitor {
         !self.pings.is_empty()
     }
 
+    pub(crate) fn last_stanza(&self) -> Duration {
+        self.last_stanza
+    }
+
     pub(crate) fn latency(&self) -> Option<Latency> {
         self.latency
     }

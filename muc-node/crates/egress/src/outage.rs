@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use smallvec::SmallVec;
-use warren_model::Now;
+use warren_model::{Now, RoomId};
 use warren_xmpp::broadcast::Broadcast;
-use warren_xmpp::{El, MessageType, StanzaWriter};
+use warren_xmpp::{El, MessageType, StanzaWriter, Template};
 
 use crate::context::Context;
 use crate::link::Egress;
@@ -138,19 +138,40 @@ impl Egress {
         self.finish_update();
     }
 
+    /// Whether a stanza from `remote` has arrived after the time `since`, and output to that domain flows.
+    pub fn is_heard_since(&self, remote: &str, since: Duration) -> bool {
+        let route = self.table.find(remote).and_then(|slot| self.table.routes.get(slot)?.as_ref());
+        route.is_some_and(|route| !route.phase.is_unhealthy() && route.one_way.last_stanza() > since)
+    }
+
+    /// Sends a stanza that is not logged to the occupants of `room` at the domain `remote`.
+    pub fn send_notice(&mut self, room: RoomId, remote: &str, notice: Template, now: Now) {
+        self.start_link_timeout(now);
+        if let Some(slot) = self.table.find(remote) {
+            self.queue_notice(room, slot, notice, now.mono);
+        }
+        self.finish_update();
+    }
+
+    fn queue_notice(&mut self, room: RoomId, slot: usize, notice: Template, now: Duration) {
+        let Some(entry) = self.rooms.get(&room) else { return };
+        let Some(members) = entry.paths.iter().find(|members| members.slot == slot) else { return };
+        let variants = notice.into();
+        let broadcast = Broadcast { seq: None, only: None, except: SmallVec::new(), variants, annotated: None };
+        let bytes = splice::spliced_len(&broadcast, members.sessions.len());
+        self.table.push(slot, Item::Broadcast { room, broadcast: Arc::new(broadcast), row: None }, bytes, now);
+    }
+
     /// Queues the pending notices, once in each room that has occupants at the affected domain.
     pub(crate) fn queue_notices(&mut self, now: Duration) {
         for (remote, notice) in std::mem::take(&mut self.table.cx.notices) {
             let Some(slot) = self.table.find(&remote) else { continue };
             let text = notice.text(&remote);
-            for (room, entry) in &self.rooms {
-                let Some(members) = entry.paths.iter().find(|members| members.slot == slot) else { continue };
-                let message = StanzaWriter::new(MessageType::Groupchat).from(entry.jid.as_str());
-                let variants = message.el(El::new("body").text(&text)).finish().into();
-                let broadcast = Broadcast { seq: None, only: None, except: SmallVec::new(), variants, annotated: None };
-                let bytes = splice::spliced_len(&broadcast, members.sessions.len());
-                let item = Item::Broadcast { room: *room, broadcast: Arc::new(broadcast), row: None };
-                self.table.push(slot, item, bytes, now);
+            let occupied =
+                self.rooms.iter().filter(|(_, entry)| entry.paths.iter().any(|members| members.slot == slot));
+            for (room, jid) in occupied.map(|(room, entry)| (*room, Arc::clone(&entry.jid))).collect::<Vec<_>>() {
+                let message = StanzaWriter::new(MessageType::Groupchat).from(jid.as_str());
+                self.queue_notice(room, slot, message.el(El::new("body").text(&text)).finish(), now);
             }
         }
     }

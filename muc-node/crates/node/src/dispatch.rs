@@ -271,6 +271,7 @@ impl Node {
                 self.cluster.broadcast(&frame, &mut self.requests);
             }
         }
+        self.lost_input.tick(&self.host, &mut self.egress, now);
         self.config.retry_refresh(now, &mut self.requests);
         self.monitor.tick(self.config.site(), now);
         admin::poll_bans(self, now);

@@ -46,6 +46,8 @@ pub struct Settings {
     pub me: Incarnation,
     /// Whether this is the only node that uses the store. If so, it owns all shards from the start.
     pub standalone: bool,
+    /// The duration of the leases in a cluster.
+    pub ttl: std::time::Duration,
     /// The ownership epoch (a fencing token) of each shard, which the node attaches to its writes. Only a standalone
     /// node uses this field.
     pub epochs: Epochs,

@@ -22,6 +22,7 @@ mod inbound;
 mod inspect;
 mod io;
 mod link;
+mod lost_input;
 pub mod monitor;
 mod output;
 mod people;
@@ -54,6 +55,7 @@ use entropy::Entropy;
 use fleet::FleetState;
 use host::{Epochs, RoomHost};
 use link::LinkState;
+use lost_input::LostInput;
 use monitor::Monitor;
 use people::PeopleState;
 use recovery::RecoveryState;
@@ -67,6 +69,7 @@ pub struct Node {
     host: RoomHost,
     egress: Egress,
     link: LinkState,
+    lost_input: LostInput,
     direct: DirectState,
     cluster: ClusterState,
     config: ConfigState,
@@ -100,6 +103,7 @@ impl Node {
             host: RoomHost::new(settings.host, epochs, config.site().clone()),
             egress: Egress::new(domain, warren_egress::Settings { timers, incarnation, ..settings.egress }),
             link: LinkState::new(settings.standalone),
+            lost_input: LostInput::new(settings.ttl),
             direct: DirectState::new(settings.me, settings.standalone),
             cluster,
             config,

@@ -51,6 +51,8 @@ pub(crate) enum NoticeKind {
     Sites,
     /// Messages are missing, or may be missing, here or on another site.
     Gap,
+    /// The recipient's messages of a period may not have arrived.
+    Resend,
     /// Lost messages have been fetched from other sites.
     Recovered,
     /// Another site has not shown the recipient's messages, or has shown them after all.
@@ -85,6 +87,7 @@ impl NoticeKind {
             Self::Standby => "standby",
             Self::Sites => "sites",
             Self::Gap => "gap",
+            Self::Resend => "resend",
             Self::Recovered => "recovered",
             Self::Unheard => "unheard",
             Self::Blocked => "blocked",
@@ -137,6 +140,16 @@ pub(crate) fn transient(
 ) -> Template {
     let writer = StanzaWriter::new(MessageType::Groupchat).from_parts(info.jid().as_str(), Some(nick(info)));
     writer.raw(content(info, kind, peer, text.into()).bytes()).finish()
+}
+
+pub(crate) fn resend(info: &RoomInfo, start: UnixMs, end: UnixMs, now: UnixMs) -> Template {
+    let text = format!(
+        "This room may have missed what you sent {}, because one of its machines failed. If a message of that time \
+         does not appear here, send it again.",
+        // Times are shown without their fractions, and the period must not become shorter.
+        period(start, end.plus(std::time::Duration::from_secs(1)), now)
+    );
+    transient(info, NoticeKind::Resend, None, &text)
 }
 
 /// Sends a notice about the room `peer` to one client, without logging it.

@@ -350,13 +350,28 @@ impl Room {
     /// The domains of the local occupants' JIDs and of the federated rooms, with duplicates. The caller must send
     /// [`Input::Path`] when the reachability of one of these domains changes.
     pub fn remote_domains(&self) -> impl Iterator<Item = &str> {
-        self.occupants
-            .local()
-            .flat_map(|occupant| occupant.sessions.iter().map(|session| session.jid.domain().as_str()))
+        self.session_domains()
             .chain(self.federation.peers().map(|peer| peer.domain().as_str()))
             .chain(self.peer_features.offers.domains())
             .chain(self.info.policy().destination())
             .chain(self.info.standby().map(|standby| standby.domain().as_str()))
+    }
+
+    /// The domain of each client that has joined this room.
+    pub fn session_domains(&self) -> impl Iterator<Item = &str> {
+        self.occupants
+            .local()
+            .flat_map(|occupant| occupant.sessions.iter().map(|session| session.jid.domain().as_str()))
+    }
+
+    /// When the room logged its newest entry.
+    pub fn last_entry_at(&self) -> UnixMs {
+        self.log.last_at()
+    }
+
+    /// The notice for the occupants whose messages from `start` to `end` may not have arrived.
+    pub fn resend_notice(&self, start: UnixMs, end: UnixMs, now: UnixMs) -> warren_xmpp::Template {
+        crate::notice::resend(&self.info, start, end, now)
     }
 
     /// Lists each session's nick, real JID, role and whether it is local. Intended for tests and diagnostics.

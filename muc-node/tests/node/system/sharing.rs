@@ -13,6 +13,7 @@ use warren_mesh::grpc::{Event, PeerOptions, Peers};
 use warren_store::{Cluster, Incarnation, Join, Postgres, PostgresOptions};
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
+use warren_testkit::peers::xml::{body_of, notice_type};
 use warren_tls::{ClientSide, ServerSide};
 
 use crate::common::{
@@ -280,6 +281,31 @@ async fn frozen_node_is_fenced_and_exits_when_resumed() {
     log.sort();
     log.dedup();
     assert_eq!(log.len(), total, "the log has a duplicate id");
+}
+
+#[tokio::test]
+async fn occupants_are_told_which_period_to_send_again_after_a_node_has_vanished() {
+    let postgres = postgres().await;
+    let shared = SharedSite::new(&postgres, DEFAULT_TTL).await;
+    let (first, _second, mut link) = shared.start_pair().await;
+    assert_delivered(&mut link, "before").await;
+    first.signal("STOP");
+    let sent_at = warren_os::clock::wall().to_string();
+    link.send(groupchat(ALICE, ROOM, "lost", "tea")).await.unwrap();
+
+    let mut next = shared.accept_link().await;
+    for user in [ALICE, BOB] {
+        let is_notice = |stanza: &Element| notice_type(stanza) == Some("resend") && stanza.attr("to") == Some(user);
+        let text = body_of(&next.expect("the notice", TIMEOUT, is_notice).await.unwrap()).unwrap();
+        let times: Vec<_> = text.split(' ').filter(|word| word.contains(':')).collect();
+        let (start, sent, end) = (times[0], &sent_at[11..19], times[1]);
+        // The period may include midnight.
+        assert!(
+            if start < end { start <= sent && sent <= end } else { start <= sent || sent <= end },
+            "{sent}: {text}"
+        );
+    }
+    assert_eq!(shared.log().await, ["before"]);
 }
 
 #[tokio::test]

@@ -95,6 +95,7 @@ impl World {
         Settings {
             me,
             standalone: !state.is_shared(),
+            ttl: std::time::Duration::from_secs(6),
             epochs: Epochs::all(epoch),
             seed,
             lane: ownership.lane,

@@ -165,6 +165,7 @@ impl MemorySite {
         let settings = Settings {
             me,
             standalone: alone.is_some(),
+            ttl: Duration::from_secs(6),
             epochs: alone.map_or_else(Epochs::none, Epochs::all),
             seed: self.seed(),
             lane,

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use warren_model::ids::SHARDS;
-use warren_model::{ClusterView, Epoch, Incarnation, NodeState, Now, Query, Shard};
+use warren_model::{ClusterView, Epoch, Incarnation, NodeRow, NodeState, Now, Query, Shard};
 use warren_store::Moved;
 
 use super::{ClusterState, Entry, Frame, Owner};
@@ -33,6 +33,9 @@ pub(crate) fn handle_view(node: &mut Node, view: &ClusterView, now: Now) {
     let mut closed = view.nodes.iter().filter(|other| matches!(other.state, NodeState::Closed { .. }));
     let member_died = closed.any(|other| node.cluster.is_member(other.incarnation));
     let before = node.cluster.table.shards().to_vec();
+    if view.nodes.iter().any(|other| has_vanished_with_input(node, other, view)) {
+        node.lost_input.handle_vanished_node(now);
+    }
     node.cluster.merge_view(view);
     config::update_older_nodes(node, now);
     node.router.forget_former_members(&node.cluster);
@@ -45,6 +48,19 @@ pub(crate) fn handle_view(node: &mut Node, view: &ClusterView, now: Now) {
             node.egress.node_lost(now);
         }
     }
+}
+
+/// Whether `other` was a member that servers wrote to, and has been taken over without a sign that its process ended.
+fn has_vanished_with_input(node: &Node, other: &NodeRow, view: &ClusterView) -> bool {
+    let NodeState::Closed { by } = other.state else { return false };
+    let cluster = &node.cluster;
+    if !cluster.is_member(other.incarnation) || cluster.not_listening.contains(&other.incarnation) {
+        return false;
+    }
+    let has_restarted = view.nodes.iter().any(|closer| closer.incarnation == by && closer.name == other.name);
+    // In component mode, the node that hosts the rooms has the only connection.
+    let had_connections = node.config.uses_s2s() || cluster.leader() == Some(other.incarnation);
+    had_connections && !has_restarted
 }
 
 /// Merges the shard assignments that another node has sent into the ownership table.

@@ -27,6 +27,7 @@ fn node(store: &mut Memory, own: Ownership, requests: &mut Vec<Request>) -> Node
     let settings = Settings {
         me: Incarnation(1),
         standalone: true,
+        ttl: Duration::from_secs(6),
         epochs: Epochs::all(own.epoch),
         seed: [7; 32],
         lane: own.lane,

@@ -113,6 +113,7 @@ impl Site {
         let settings = Settings {
             me: incarnation(index),
             standalone: false,
+            ttl: Duration::from_secs(6),
             epochs: Epochs::none(),
             seed: [u8::try_from(index).unwrap(); 32],
             lane,
