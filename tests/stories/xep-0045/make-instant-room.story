@@ -1,4 +1,4 @@
-# XEP-0045 10.1.2: joining an unused address creates a room, which is locked until the form is submitted and destroyed when it is empty
+# XEP-0045 10.1.2: joining an unused address creates a room, which is locked until the form is submitted and ends if it was never used
 level core node real
 site wonderland rooms.wonderland.lit creation=HomeUsers
 user alice alice@wonderland.lit/rabbit

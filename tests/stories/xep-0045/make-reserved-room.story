@@ -17,7 +17,7 @@ alice receives
       <field var='muc#roomconfig_roomdesc' type='text-single'><value/></field>
       <field var='muc#roomconfig_lang' type='text-single'><value/></field>
       <field var='muc#roomconfig_publicroom' type='boolean'><value>1</value></field>
-      <field var='muc#roomconfig_persistentroom' type='boolean'><value>0</value></field>
+      <field var='muc#roomconfig_persistentroom' type='boolean'><value>1</value></field>
       <field var='muc#roomconfig_membersonly' type='boolean'><value>0</value></field>
       <field var='muc#roomconfig_moderatedroom' type='boolean'><value>0</value></field>
       <field var='muc#roomconfig_whois' type='list-single'><value>moderators</value>

@@ -1,4 +1,4 @@
-# XEP-0289 5.4: an on-demand room is retained for a week if the peer has not confirmed all of its messages
+# XEP-0289 5.4: an on-demand room is retained while the peer has not confirmed all of its messages
 level core
 site denmark talk.denmark.lit creation=HomeUsers
 peer orchard orchard@rooms.verona.lit
@@ -39,4 +39,4 @@ hamlet sends
   <message type='groupchat' to='orchard%rooms.verona.lit@talk.denmark.lit' id='m3'><body>Is anybody there?</body></message>
 hamlet receives
   <message type='error' from='orchard%rooms.verona.lit@talk.denmark.lit' id='m3'>
-    <error type='cancel'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>
+    <error type='modify'><not-acceptable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>

@@ -13,8 +13,7 @@ use crate::room::Archiving;
 const DEFAULT_HISTORY_MESSAGES: f64 = 20.0;
 
 /// Prosody's boolean settings and their XEP-0045 form fields. A missing setting is false.
-const FLAGS: [(&str, &str); 5] = [
-    ("persistent", "muc#roomconfig_persistentroom"),
+const FLAGS: [(&str, &str); 4] = [
     ("members_only", "muc#roomconfig_membersonly"),
     ("moderated", "muc#roomconfig_moderatedroom"),
     ("changesubject", "muc#roomconfig_changesubject"),
@@ -28,8 +27,8 @@ const TEXTS: [(&str, &str); 3] = [
     ("language", "muc#roomconfig_lang"),
 ];
 
-/// The other settings that the import reads.
-const OTHER_SETTINGS: [&str; 13] = [
+/// The other settings that the import knows. Every imported room is persistent, whatever Prosody's default was.
+const OTHER_SETTINGS: [&str; 14] = [
     "allow_pm",
     "archiving",
     "default_history_messages",
@@ -38,6 +37,7 @@ const OTHER_SETTINGS: [&str; 13] = [
     "locked",
     "occupant_id_salt",
     "password",
+    "persistent",
     "presence_broadcast",
     "subject",
     "subject_from",
@@ -207,7 +207,7 @@ mod tests {
     fn missing_settings_take_prosodys_defaults() {
         let (config, notes) = converted("", Archiving::On, false);
         assert_eq!((config.history.max_messages, config.anonymity, &*notes), (20, Anonymity::SemiAnonymous, ""));
-        assert!(config.owners.user_created.unwrap().temporary && !config.owners.hidden && !config.archive_disabled);
+        assert!(!config.owners.user_created.unwrap().temporary && !config.owners.hidden && !config.archive_disabled);
     }
 
     #[test]

@@ -93,7 +93,7 @@ pub enum Deletion {
     ByAdministrator,
     /// Its FederatedRoom was deleted with `deletionPolicy: Destroy`.
     Undeclared,
-    /// It was temporary or on demand, and nobody was left in it.
+    /// It was temporary, unused or on demand, and nobody was left in it.
     Abandoned,
     /// It was an on-demand room whose upstream room cannot be joined.
     UpstreamUnavailable,

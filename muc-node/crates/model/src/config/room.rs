@@ -398,7 +398,12 @@ pub struct UserCreated {
     /// The user who created the room by joining it. `None` if the room came from a `FederatedRoom` that has since been
     /// deleted.
     pub by: Option<BareJid>,
-    /// The room is destroyed when the last occupant leaves.
+    /// Nobody has configured the room, so it ends with its last occupant unless it has a message. Releases before 0.6.0
+    /// stored their default for new rooms under this name.
+    #[serde(rename = "temporary")]
+    pub provisional: bool,
+    /// An owner has chosen that the room is destroyed, with its messages, when the last occupant leaves.
+    #[serde(rename = "temporary_by_choice", skip_serializing_if = "std::ops::Not::not")]
     pub temporary: bool,
     /// The time since which the room has been locked, waiting for its initial configuration. Other users cannot join a
     /// locked room.
@@ -420,6 +425,13 @@ pub struct UserCreated {
     /// The room has outlived its `FederatedRoom`. Releases before 0.5.0 do not record that.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub retained: bool,
+}
+
+impl UserCreated {
+    /// Lets the room outlive its last occupant. Returns whether that is a change.
+    pub fn make_persistent(&mut self) -> bool {
+        std::mem::take(&mut self.provisional) | std::mem::take(&mut self.temporary)
+    }
 }
 
 /// The occupants that may send private messages (`muc#roomconfig_allowpm`).

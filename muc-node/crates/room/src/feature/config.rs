@@ -125,6 +125,9 @@ fn change_status_codes(old: &RoomConfig, new: &RoomConfig) -> Vec<u16> {
     // not count.
     let visible = |c: &RoomConfig| {
         let mut owners = c.owners.clone();
+        if let Some(creation) = &mut owners.user_created {
+            creation.provisional = false;
+        }
         owners.shown_roles = c.broadcast_roles().cloned();
         owners.hats.values_mut().for_each(|hat| hat.given_to.clear());
         let room = (c.title.clone(), c.description.clone(), owners, c.history);

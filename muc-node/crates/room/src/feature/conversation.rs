@@ -72,7 +72,7 @@ pub fn initial_config(room: &BareJid, starter: BareJid, site: &Site, now: Now) -
     config.owners.hidden = true;
     config.owners.private_messages = PrivateMessages::Nobody;
     let creation = config.owners.user_created.unwrap_or_default();
-    config.owners.user_created = Some(UserCreated { by: None, temporary: false, locked: None, ..creation });
+    config.owners.user_created = Some(UserCreated { by: None, provisional: false, locked: None, ..creation });
     config
 }
 

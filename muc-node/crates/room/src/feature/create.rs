@@ -1,5 +1,5 @@
 //! User-created rooms (XEP-0045 10.1). A new room is locked until its owner configures it, sends a message or invites a
-//! user. It is destroyed when the last occupant leaves, unless the owner has made it persistent.
+//! user. It outlives its last occupant once it has a setting or a message, unless the owner has made it temporary.
 
 use std::borrow::Cow;
 use std::time::Duration;
@@ -73,7 +73,7 @@ pub fn may_create_rooms(user: &Jid, site: &Site) -> Result<(), &'static str> {
 pub fn user_created_config(room: &BareJid, user: BareJid, site: &Site, now: Now) -> RoomConfig {
     let creation = UserCreated {
         by: Some(user),
-        temporary: true,
+        provisional: true,
         locked: Some(now.wall),
         inherits_retention: true,
         archive_disabled_by_service: site.archive_disabled,
@@ -135,7 +135,7 @@ pub(super) fn unlock(room: &mut Room) {
     config::change(room, config);
 }
 
-/// Destroys the room if it has no local occupants left and is either non-persistent or still locked. An on-demand room,
+/// Destroys the room if it has no local occupants left and is temporary, unused or still locked. An on-demand room,
 /// which mirrors a room of another site, is destroyed only after it has been empty for too long.
 pub(crate) fn destroy_if_abandoned(room: &mut Room) {
     if room.federation().sharing().destroy_ended_copy() {
@@ -148,7 +148,9 @@ pub(crate) fn destroy_if_abandoned(room: &mut Room) {
     if room.info.is_on_demand() {
         return room.federation().sharing().destroy_if_expired();
     }
-    let abandoned = room.lifecycle.take_abandoned() && room.info.creation().is_some_and(|creation| creation.temporary);
+    let is_disposable =
+        |creation: &UserCreated| creation.temporary || creation.provisional && !room.log.may_have_messages();
+    let abandoned = room.lifecycle.take_abandoned() && room.info.creation().is_some_and(is_disposable);
     if !room.lifecycle.is_closed() && (abandoned || room.info.is_locked()) && !room.occupants.any_local() {
         destroy::destroy_room(room, Deletion::Abandoned, None, None, None);
     }

@@ -74,6 +74,7 @@ pub(super) const SETTINGS: &[Setting] = &[
         get: |config| flag(!config.owners.user_created.as_ref().is_some_and(|made| made.temporary)),
         set: |config, value| match &mut config.owners.user_created {
             Some(made) => {
+                made.provisional = false;
                 made.temporary = !is_true(value);
                 Ok(())
             }

@@ -315,6 +315,7 @@ fn apply_settings_form(room: &mut Room, incoming: &Incoming<'_>, fields: &Conten
     let checked = admin::validate_changes(&room.info, &room.occupants, &mut room.affiliations, actor, &changes);
     checked.map_err(|(kind, condition, text)| (kind, condition, text.to_owned()))?;
 
+    let is_configured = config != *room.info.config() || !changes.is_empty();
     room.outbox.send_result(&incoming.stanza.head, None);
     for change in changes {
         if let Change::Affiliation { user, value, reason, .. } = change {
@@ -323,6 +324,7 @@ fn apply_settings_form(room: &mut Room, incoming: &Incoming<'_>, fields: &Conten
     }
     if let Some(made) = &mut config.owners.user_created {
         made.locked = None;
+        made.provisional &= !is_configured;
     }
     if config != *room.info.config() {
         config::change(room, config);

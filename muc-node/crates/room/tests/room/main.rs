@@ -29,6 +29,7 @@ mod openfire;
 mod overtaking;
 mod peer_throttle;
 mod peering_health;
+mod persistence;
 mod properties;
 mod push;
 mod recovery;

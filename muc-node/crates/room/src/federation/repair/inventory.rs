@@ -84,7 +84,7 @@ pub fn recreated_config(room: &BareJid, site: &Site, now: Now) -> RoomConfig {
     config.members_only = true;
     config.owners.hidden = true;
     let creation = config.owners.user_created.unwrap_or_default();
-    config.owners.user_created = Some(UserCreated { by: None, temporary: false, locked: None, ..creation });
+    config.owners.user_created = Some(UserCreated { by: None, provisional: false, locked: None, ..creation });
     config
 }
 

@@ -200,7 +200,7 @@ impl Sharing<'_> {
             new.owners.bookmark = None;
             new = RoomConfig { owners: new.owners, ..old.clone() };
         } else if let Some(creation) = &mut new.owners.user_created {
-            creation.temporary = false;
+            creation.make_persistent();
             creation.locked = None;
             new.owners.members_may_invite = notes.members_may_invite;
             new.archive_disabled |= self.room.info.site().archive_disabled;

@@ -85,6 +85,6 @@ pub(crate) fn review_all_sites_form(info: &RoomInfo, owner: &Jid, config: &mut R
             return Err("only an open room can be shared with all sites: invite the members instead");
         }
     }
-    config.owners.user_created.get_or_insert_default().temporary = false;
+    config.owners.user_created.get_or_insert_default().make_persistent();
     Ok(())
 }

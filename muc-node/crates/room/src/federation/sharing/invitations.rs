@@ -81,7 +81,7 @@ impl Sharing<'_> {
             }
             // The invitee may arrive long after the last local occupant has left.
             let mut config = self.room.info.config().clone();
-            if config.owners.user_created.as_mut().is_some_and(|creation| std::mem::take(&mut creation.temporary)) {
+            if config.owners.user_created.as_mut().is_some_and(warren_model::UserCreated::make_persistent) {
                 config::change(self.room, config);
             }
             self.change_shares(|shares| shares.invited.extend([copy.domain().as_str().into()]));

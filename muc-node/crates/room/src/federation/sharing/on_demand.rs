@@ -34,10 +34,6 @@ use crate::state::{DecodedRow, RoomInfo, RoomLog};
 /// room a stanza to trigger that check (`wake_stanza` in `warren_node`).
 pub const EMPTY_ROOM_TTL: Duration = Duration::from_hours(24);
 
-/// How long an empty on-demand room is kept if it has sent messages that the upstream site has not acknowledged. The
-/// room resends those messages when a user joins again.
-const UNCONFIRMED_ROOM_TTL: Duration = Duration::from_hours(7 * 24);
-
 /// The disco#info features advertised for an on-demand room that does not exist yet. They must match
 /// [`on_demand_config`].
 const FEATURES: &[&str] = &[
@@ -81,7 +77,8 @@ pub fn on_demand_address(upstream: &BareJid, site: &Site) -> Option<BareJid> {
 /// The configuration of the on-demand room for `upstream`. The room has no owner, because its first user only meant to
 /// join the upstream room, not to create a room.
 pub(crate) fn on_demand_config(upstream: BareJid, config: RoomConfig) -> RoomConfig {
-    let made = config.owners.user_created.map(|made| UserCreated { locked: None, on_demand: true, ..made });
+    let made =
+        config.owners.user_created.map(|made| UserCreated { locked: None, on_demand: true, temporary: true, ..made });
     RoomConfig {
         title: title(&upstream),
         federation: Some(FederationConfig {
@@ -116,13 +113,11 @@ impl Sharing<'_> {
     /// its time to live, or if no user was ever admitted to it.
     pub(crate) fn destroy_if_expired(&mut self) {
         let empty_since = self.room.info.config().owners.user_created.as_ref().and_then(|made| made.empty_since);
-        let ttl = if has_unconfirmed_messages(self.topology(), &self.room.log) {
-            UNCONFIRMED_ROOM_TTL
-        } else {
-            EMPTY_ROOM_TTL
-        };
         let now = self.room.info.site().expiry_time(self.now.wall);
-        let expired = self.room.log.head() == Seq(0) || empty_since.is_some_and(|since| since.plus(ttl) <= now);
+        // The room has the only copy of its unconfirmed messages, and resends them when a user joins again.
+        let expired = self.room.log.head() == Seq(0)
+            || empty_since.is_some_and(|since| since.plus(EMPTY_ROOM_TTL) <= now)
+                && !has_unconfirmed_messages(self.topology(), &self.room.log);
         match (self.room.occupants.any_local(), empty_since) {
             _ if self.room.lifecycle.is_closed() => {}
             (true, Some(_)) => self.room.info.set_empty_since(None, &self.room.log, &mut self.room.outbox),
