@@ -71,6 +71,8 @@ pub(crate) enum NoticeKind {
     Outsiders,
     /// A file in the recipient's message does not travel with this room.
     FileNotKept,
+    /// The recipient has kicked a member of a private room, who can enter again.
+    StillMember,
 }
 
 impl NoticeKind {
@@ -97,6 +99,7 @@ impl NoticeKind {
             Self::NotAll => "not-all",
             Self::Outsiders => "outsiders",
             Self::FileNotKept => "file-not-kept",
+            Self::StillMember => "still-member",
         }
     }
 }

@@ -11,7 +11,7 @@ use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, IqType, ns};
 
 use super::affiliation::{self, AFFILIATIONS_FULL, MAX_AFFILIATION_BYTES};
 use super::settings::{ControlledBy, ROLES, Setting, format_roles, parse_roles};
-use super::{Feature, Incoming, register, remote_owner, role};
+use super::{Feature, Incoming, dismissal, register, remote_owner, role};
 use crate::confusables::skeletons;
 use crate::room::Room;
 use crate::state::{Affiliations, Nick, Occupant, Occupants, Refusal, RoomInfo, RoomView};
@@ -155,12 +155,20 @@ fn apply_admin_items(room: &mut Room, incoming: &Incoming<'_>) -> Result<(), Ref
         claimed_skeletons.extend(nick_skeletons);
     }
     validate_changes(&room.info, &room.occupants, &mut room.affiliations, actor.clone(), &changes)?;
+    for change in &changes {
+        if let Change::Affiliation { user, value: Affiliation::None, .. } = change {
+            dismissal::check(room.view(), user)?;
+        }
+    }
     // XEP-0045 8.2 notifies the affected occupant first, then the requester, then the other occupants. A client can
     // observe only the order of its own stanzas, so it is enough to send the requester's IQ result before the
     // presences.
     room.outbox.send_result(&incoming.stanza.head, None);
     for change in changes {
         match change {
+            Change::Role { nick, role: Role::None, reason } => {
+                dismissal::kick(room, &actor, &incoming.from, &nick, reason)
+            }
             Change::Role { nick, role, reason } => role::set(room, &nick, role, reason, actor.nick.as_ref()),
             Change::Affiliation { user, value, reason, nick } => {
                 affiliation::set_by_admin(room, &user, value, reason.as_deref(), actor.nick.as_ref());

@@ -6,7 +6,7 @@ use warren_model::{Affiliation, AffiliationRow, Row};
 use warren_xmpp::{Condition, ErrorType};
 
 use super::admin::{Actor, FORBIDDEN, NOT_ALLOWED};
-use super::{affiliation_versions, groups, leave, register, role};
+use super::{affiliation_versions, dismissal, groups, leave, register, role};
 use crate::federation::sharing::IS_MOVING;
 use crate::io::Effect;
 use crate::payload::{Cause, Leave};
@@ -124,6 +124,9 @@ pub(crate) fn set(
         room.federation().sharing().note_affiliation_change(user);
     }
     room.features.grants.note_change(user);
+    if value >= Affiliation::Member {
+        room.features.dismissals.remove(user, &mut room.outbox);
+    }
     if was_banned && value != Affiliation::Outcast {
         room.federation().sender().removal().on_ban_lifted(user, true);
     }
@@ -195,6 +198,7 @@ pub(super) fn set_by_admin(
     reason: Option<&str>,
     actor: Option<&Nick>,
 ) {
+    dismissal::record(room, user, value);
     if groups::is_granted(&room.info, &room.affiliations, user, value) {
         set(room, user, value, Some(groups::REASON), actor, true);
     } else {

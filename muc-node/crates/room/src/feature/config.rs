@@ -37,6 +37,7 @@ pub(crate) fn change(room: &mut Room, config: RoomConfig) {
         room.outbox.persist(bookmark.map_or_else(|| Row::RecordGone(RecordRow::BOOKMARK.into()), Row::Record));
     }
     room.log.trim_history(&room.info);
+    room.features.dismissals.review(&room.info, &mut room.outbox);
     match &config.owners.user_created {
         None => reconcile_affiliations(room, &config),
         Some(UserCreated { by: Some(creator), on_demand: false, .. }) if room.affiliations.is_empty() => {
@@ -104,7 +105,10 @@ fn reconcile_affiliations(room: &mut Room, config: &RoomConfig) {
         let is_current = room.affiliations.get(user).is_some_and(|row| {
             if row.is_from_group() { *value != Affiliation::Outcast } else { row.value == *value && row.managed }
         });
-        if !is_current {
+        let is_dismissed = *value >= Affiliation::Member
+            && !config.affiliations_authoritative
+            && room.features.dismissals.contains(user);
+        if !is_current && !is_dismissed {
             affiliation::set(room, user, *value, None, None, true);
         }
     }

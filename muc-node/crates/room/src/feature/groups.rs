@@ -55,6 +55,7 @@ pub(crate) fn reconcile_all(room: &mut Room) {
 
 /// Reconciles the entries of the users who have joined or left one of the room's groups.
 pub(crate) fn reconcile_changes(room: &mut Room) {
+    room.features.dismissals.review(&room.info, &mut room.outbox);
     let (Some(groups), Some(applied)) = (room.info.site().groups.clone(), &room.features.grants.applied) else {
         return reconcile_all(room);
     };
@@ -79,6 +80,14 @@ pub(crate) fn reconcile_noted(room: &mut Room) {
 fn grants(info: &RoomInfo) -> impl Iterator<Item = (Group, Affiliation)> {
     let named = info.config().clients.groups.iter().map(|(name, value)| (Group::Named(name.clone()), *value));
     named.chain(guest_groups(info).map(|group| (group, Affiliation::Member)))
+}
+
+/// Whether one of the room's groups or guest links grants `user` an affiliation.
+pub(super) fn include(info: &RoomInfo, user: &BareJid) -> bool {
+    info.site()
+        .groups
+        .as_ref()
+        .is_some_and(|groups| grants(info).any(|(group, _)| groups.members(&group).contains(user)))
 }
 
 /// The groups that hold the guests of this room, and never those of an earlier room at its address. A copy has
@@ -111,6 +120,7 @@ fn reconcile(room: &mut Room, groups: Arc<Groups>, users: BTreeSet<BareJid>) {
     room.features.grants.applied = None;
     for user in users {
         let granted = grants.iter().filter(|(members, _)| members.contains(&user)).map(|(_, value)| *value).max();
+        let granted = if room.features.dismissals.contains(&user) { None } else { granted };
         match plan(&room.info, &room.affiliations, &user, granted) {
             Plan::Keep => {}
             Plan::Revoke(value) => affiliation::set(room, &user, value, None, None, value != Affiliation::None),

@@ -20,6 +20,7 @@ pub(crate) mod create;
 pub(crate) mod delivery;
 pub(crate) mod destroy;
 mod disco;
+mod dismissal;
 pub(crate) mod erase;
 pub(crate) mod erased_users;
 pub(crate) mod fast_reconnect;
@@ -90,6 +91,7 @@ pub use transient::is_transient_message;
 #[derive(Debug, Default)]
 pub(crate) struct FeatureState {
     archive: archive::Archive,
+    dismissals: dismissal::Dismissals,
     erased_users: erased_users::ErasedUsers,
     grants: groups::Grants,
     incidents: alert::Incidents,
@@ -121,6 +123,7 @@ impl FeatureState {
     ) -> Self {
         Self {
             vcard: vcard.into(),
+            dismissals: dismissal::Dismissals::restore(records),
             erased_users: erased_users::ErasedUsers::restore(records),
             incidents: alert::Incidents::restore(records),
             repeats: repeats::Repeats::restore(records, messages, info),

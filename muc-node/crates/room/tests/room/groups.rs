@@ -275,3 +275,91 @@ fn guests_cannot_use_up_the_nick_reservations_of_a_room() {
     assert_eq!((0..1002).filter(|n| reserve(&format!("guest-{n}"))).count(), 1000);
     assert!(reserve("ann"));
 }
+
+fn admin_request(harness: &mut RoomHarness, from: &str, item: &str) -> String {
+    let query = format!("<query xmlns='http://jabber.org/protocol/muc#admin'><item {item}/></query>");
+    harness.send_iq(from, "set", &query).sent_to(from).concat()
+}
+
+#[test]
+fn removed_member_stays_out_until_added_again_whatever_granted_the_membership() {
+    let listed = [("ann@home.lit", Affiliation::Member)];
+    for (user, groups, entries) in [
+        (GUEST, &[("guests", GUEST)][..], &[][..]),
+        (ANN, &[("sre", ANN)], &[]),
+        (ANN, &[], &listed),
+        (ANN, &[("sre", ANN)], &listed),
+        (ANN, &[], &[]),
+    ] {
+        let (account, name) = (user.strip_suffix("/a").unwrap(), user.split('@').next().unwrap());
+        for item in [format!("jid='{account}' affiliation='none'"), format!("nick='{name}' role='none'")] {
+            let mut harness = RoomHarness::new(ROOM, config(entries), site_with(groups));
+            if groups.is_empty() && entries.is_empty() {
+                set_affiliation(&mut harness, account, "member");
+            }
+            assert_eq!(join(&mut harness, user), "member");
+            admin_request(&mut harness, OWNER, &item);
+            assert!(!is_in_room(&harness, user), "{item} {groups:?}");
+
+            harness.restart();
+            set_groups(&mut harness, groups);
+            harness.declare(RoomConfig { title: "Ops".into(), ..config(entries) });
+            assert!(join(&mut harness, user).contains("registration-required"), "{item} {groups:?} {entries:?}");
+            let archive = harness.send_iq(user, "set", "<query xmlns='urn:xmpp:mam:2'/>").sent_to(user).concat();
+            assert!(archive.contains("forbidden"), "{archive}");
+
+            set_affiliation(&mut harness, account, "member");
+            assert_eq!(join(&mut harness, user), "member");
+        }
+    }
+}
+
+#[test]
+fn removal_ends_with_the_grant_that_it_overrides() {
+    let listed = config(&[("bob@home.lit", Affiliation::Member)]);
+    let mut harness = RoomHarness::new(ROOM, listed.clone(), site_with(&[("sre", ANN)]));
+    set_affiliation(&mut harness, "ann@home.lit", "none");
+    set_affiliation(&mut harness, "bob@home.lit", "none");
+    set_groups(&mut harness, &[]);
+    harness.declare(config(&[]));
+    assert!(harness.record_keys().iter().all(|key| !key.contains("@home.lit")));
+    set_groups(&mut harness, &[("sre", ANN)]);
+    harness.declare(listed);
+    assert_eq!([join(&mut harness, ANN), join(&mut harness, "bob@home.lit/a")], ["member", "member"]);
+}
+
+#[test]
+fn manifest_does_not_lift_the_ban_of_a_member_of_a_private_room() {
+    let listed = config(&[("ann@home.lit", Affiliation::Member)]);
+    let mut harness = RoomHarness::new(ROOM, listed.clone(), site_with(&[]));
+    set_affiliation(&mut harness, "ann@home.lit", "outcast");
+    harness.declare(RoomConfig { title: "Ops".into(), ..listed });
+    assert!(join(&mut harness, ANN).contains("forbidden"));
+}
+
+#[test]
+fn removal_that_cannot_last_says_why() {
+    let listed = config(&[("ann@home.lit", Affiliation::Member)]);
+    for (config, cause) in [
+        (config(&[("home.lit", Affiliation::Member)]), "domain"),
+        (RoomConfig { affiliations_authoritative: true, ..listed }, "manifest"),
+    ] {
+        let mut harness = RoomHarness::new(ROOM, config, site_with(&[]));
+        join(&mut harness, OWNER);
+        join(&mut harness, ANN);
+        let refusal = admin_request(&mut harness, OWNER, "jid='ann@home.lit' affiliation='none'");
+        assert!(refusal.contains("not-allowed") && refusal.contains(cause), "{refusal}");
+        let notice = admin_request(&mut harness, OWNER, "nick='ann' role='none'");
+        assert!(notice.contains("ann can enter again") && notice.contains(cause), "{notice}");
+    }
+}
+
+#[test]
+fn moderator_who_is_no_admin_learns_that_a_kicked_member_can_return() {
+    let mut harness = RoomHarness::new(ROOM, config(&[]), site_with(&[("sre", ANN), ("guests", GUEST)]));
+    join(&mut harness, ANN);
+    join(&mut harness, GUEST);
+    admin_request(&mut harness, OWNER, "nick='ann' role='moderator'");
+    let notice = admin_request(&mut harness, ANN, "nick='guest-1' role='none'");
+    assert!(notice.contains("guest-1 can enter again") && notice.contains("ask an admin"), "{notice}");
+}
