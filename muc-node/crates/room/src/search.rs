@@ -113,7 +113,7 @@ fn bare(jid: &Jid) -> &str {
 }
 
 /// How a correction (XEP-0308) refers to a message. Clients choose the id, so it counts only for the same author.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct MessageName {
     author: String,
     id: String,
@@ -151,6 +151,11 @@ impl<'a> Document<'a> {
         let text = bodies.reduce(|all, body| all + " " + &body).unwrap_or_default();
         let text = body::without_fallback(text, &self.content);
         attachment::with_names(text, &self.content, &self.files)
+    }
+
+    /// The term that all messages of this author have.
+    pub(crate) fn author_term(&self) -> Term {
+        self.row.jid.as_ref().map_or_else(|| nick_term(&self.row.nick), user_term)
     }
 
     /// The message that this one corrects.

@@ -13,20 +13,21 @@ use std::time::Duration;
 
 use jid::Jid;
 use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{ArchiveRef, Now, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
+use warren_model::{ArchiveRef, LogKind, Now, Query, QueryResult, RecordRow, RemoteModeration, Seq, UnixMs};
 use warren_xmpp::{Condition, Content, El, ErrorType, Stanza, ns};
 
 use self::corrections::Corrections;
 use self::targets::RemovalTargets;
 use self::versions::{RemovedIds, Versions};
+use super::message::broadcast_message;
 use super::moderate::{self, Request};
 use crate::federation::FederationState;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
-use crate::render::contains;
+use crate::render::{contains, delay};
 use crate::room::{Parts, Room};
-use crate::state::{DecodedRow, HISTORY_WINDOW, Occupants, Outbox, RoomInfo, RoomLog, RoomView, content_len};
+use crate::state::{DecodedRow, Entry, HISTORY_WINDOW, Occupants, Outbox, RoomInfo, RoomLog, RoomView, content_len};
 use crate::store_tools::imported_occupant_id;
 
 pub(crate) use self::hidden::{delete_due_texts, keep_text_for_now};
@@ -91,7 +92,7 @@ impl Retractions {
         self.targets.on_append(logged, info.jid(), outbox);
         if !self.running.is_empty()
             && self.unread_corrections.len() < MAX_CORRECTIONS_DURING_LOOKUPS
-            && matches!(&logged.payload, Payload::Message(it) if contains(&it.content, ns::CORRECT.as_bytes()))
+            && is_correction(logged)
         {
             self.unread_corrections.push(logged.clone());
         }
@@ -169,8 +170,8 @@ enum Search {
     ClientId(Seq),
     /// Reads the message at a position, and the following ones, which may include its corrections.
     Message(Seq, LookupPurpose),
-    /// Looks up the later corrections of that message.
-    Corrections(Corrections),
+    /// Looks up the other versions of that message.
+    Corrections(Box<Corrections>),
     /// Scans the log after this position for retractions whose target messages have not been replaced yet.
     Unapplied(Seq),
     /// Reads the messages after this position, to delete hidden texts.
@@ -214,12 +215,23 @@ pub(crate) fn remember_refusal(room: &mut Room, author: &Jid, stanza: &Stanza) {
     room.features.retractions.removed_ids.add_refused(&author.to_bare(), stanza, &room.info, &mut room.outbox);
 }
 
-/// Applies the retraction in a newly logged message, if it has one.
+/// Applies the retraction in a newly logged message, or a removal of that message that has arrived before it.
 pub(crate) fn apply_retraction(room: &mut Room, logged: &Arc<DecodedRow>, content: &Content) {
-    let Some(id) = target(content) else { return };
+    let Some(id) = target(content) else { return reapply_removals_if_late(room, logged) };
     let is_settled = find_message(room, &id, LookupPurpose::Retraction(logged.clone()));
     if !is_settled && may_name_client_id(&room.info, logged, &id) {
         room.features.retractions.scans.expect(logged.row.seq, &mut room.outbox);
+    }
+}
+
+/// Applies all removals in the log again if a peer's message is older than those that the room keeps in memory. A
+/// comparison of archives checks the whole log by itself.
+fn reapply_removals_if_late(room: &mut Room, logged: &DecodedRow) {
+    let retractions = &mut room.features.retractions;
+    if logged.row.ingress.is_some() && !logged.is_recovered() && !retractions.targets.covers(logged.row.sent_at) {
+        retractions.scans.expect(Seq(1), &mut room.outbox);
+        retractions.mark_unapplied_after(Seq(0));
+        retractions.scan_for_unapplied(&room.info, &room.log, &mut room.outbox);
     }
 }
 
@@ -229,7 +241,7 @@ fn may_name_client_id(info: &RoomInfo, retraction: &DecodedRow, id: &str) -> boo
 }
 
 /// Looks up a message among the recent messages in memory, or else in the store. [`on_message_lookup`] receives the
-/// result. Returns whether the message was in memory.
+/// result. Returns whether the lookup is complete.
 pub(super) fn find_message(room: &mut Room, id: &str, purpose: LookupPurpose) -> bool {
     let mark = room.federation.lookup_key(id, &room.info);
     let recent = room.log.history().iter().find(|logged| matches_key(logged, &mark));
@@ -237,13 +249,19 @@ pub(super) fn find_message(room: &mut Room, id: &str, purpose: LookupPurpose) ->
         LookupPurpose::Retraction(by) => matches_client_id(&room.info, &room.occupants, by, id, logged),
         LookupPurpose::Moderation(_) => false,
     };
-    if let Some(recent) = recent.or_else(|| room.log.history().iter().rev().find(own)).cloned() {
-        on_message_lookup(room, purpose, &[recent]);
+    let mut recent = recent.or_else(|| room.log.history().iter().rev().find(own)).cloned();
+    // The earlier versions of a correction may be only in the store.
+    if let Some(original) = recent.take_if(|recent| !is_correction(recent)) {
+        on_message_lookup(room, purpose, &[original]);
         return true;
     }
     if room.features.retractions.running.len() < MAX_CONCURRENT_SEARCHES {
-        let query = Query::Find { room: room.info.id(), refs: vec![mark] };
-        room.features.retractions.search(query, Search::Position(purpose), &mut room.outbox);
+        if let Some(correction) = recent {
+            read_message(room, correction.row.seq, purpose);
+        } else {
+            let query = Query::Find { room: room.info.id(), refs: vec![mark] };
+            room.features.retractions.search(query, Search::Position(purpose), &mut room.outbox);
+        }
         return false;
     }
     match purpose {
@@ -284,7 +302,6 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
     let rows = if let QueryResult::Log(rows) = answer { std::mem::take(rows) } else { Vec::new() };
     let first = rows.first().map(|row| row.seq);
     let last = rows.last().map(|row| row.seq);
-    let names = corrections::names_of(rows.first());
     let rows: Vec<_> = rows.into_iter().filter_map(DecodedRow::decode).collect();
     match search {
         Search::Position(purpose) => {
@@ -307,11 +324,11 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
             // The message may have been deleted after the previous read found its position. The first row is then a
             // different message.
             let exists = rows.first().is_some_and(|first| first.row.seq == position);
-            Corrections::collect(room, purpose, names, if exists { rows } else { Vec::new() });
+            Corrections::collect(room, purpose, if exists { rows } else { Vec::new() });
         }
         Search::Corrections(corrections) => {
             let found = if let QueryResult::Candidates(found) = answer { Some(std::mem::take(found)) } else { None };
-            corrections.on_page(room, found.unwrap_or_default());
+            corrections.on_page(room, &found.unwrap_or_default());
         }
         Search::Hidden(after) => hidden::on_page(room, after, last, &rows),
         Search::RecoveryStart => {
@@ -432,12 +449,7 @@ pub(super) fn tombstone_message(
     let (info, occupants) = (&room.info, &room.occupants);
     let Payload::Message(notice) = &retraction.payload else { return };
     let moderated = retraction.row.nick.is_empty();
-    let is_hidden = moderated
-        && retraction
-            .row
-            .ingress
-            .as_ref()
-            .is_some_and(|peer| info.remote_policy(peer).moderation == RemoteModeration::Hide);
+    let is_hidden = keeps_content(info, retraction);
     let mut tombstone = El::ns("retracted", ns::RETRACT)
         .attr("stamp", retraction.row.sent_at.to_string())
         .attr_opt("id", notice.id.as_ref().filter(|id| id.len() <= MAX_TOMBSTONE_ID_BYTES));
@@ -470,6 +482,12 @@ pub(super) fn tombstone_message(
     let versions = Versions::find(&messages, index);
     let removed: Vec<_> = versions.indexes.iter().map(|&at| (logged[at].clone(), messages[at].clone())).collect();
     retractions.removed_ids.add(message, &versions.ids, info, &mut room.outbox);
+    // A client or a site that was offline has only the oldest versions, and cannot relate the others' tombstones to
+    // them. A site that has joined later may have only the newest.
+    let newest = if room.federation.peers().next().is_some() { removed.last() } else { None };
+    let ends = removed.first().into_iter().chain(newest);
+    let unnamed_ends: Vec<_> =
+        ends.filter(|(end, _)| end.row.seq != message.row.seq).map(|(end, _)| info.id_of(&end.row)).collect();
     for (version, mut updated) in removed {
         updated.retracted = Some(tombstone.clone().into());
         if is_hidden {
@@ -482,6 +500,37 @@ pub(super) fn tombstone_message(
         room.log.retract(version.row.clone(), updated, &mut room.outbox);
         room.federation().sender().sequence().recall(&version);
     }
+    if retraction.row.ingress.is_none() && !retraction.is_recovered() {
+        for id in unnamed_ends {
+            repeat_removal(room, retraction, notice, &id);
+        }
+    }
+}
+
+/// Logs and publishes a copy of a retraction or a moderation that names the message `id` instead.
+fn repeat_removal(room: &mut Room, removal: &DecodedRow, message: &Message, id: &str) {
+    let original = Content::from_canonical(&message.content).unwrap_or_default();
+    let details = original.find("retract", ns::RETRACT).map(|retract| retract.children()).unwrap_or_default();
+    let mut content = Content::from_iter([El::ns("retract", ns::RETRACT).attr("id", id).raw(details.bytes())]);
+    let author = removal.row.jid.as_ref();
+    if author.is_some_and(|author| room.occupants.by_jid(author).is_none()) {
+        // A peer takes the author of a message without a delay for an occupant.
+        content = content.with(delay(room.info.jid().as_str(), removal.row.sent_at));
+    }
+    let id = Some(room.log.generate_message_id(&room.info));
+    let payload = Payload::Message(Message { id, content: content.bytes().to_vec().into(), ..Message::default() });
+    let logged = room.append(Entry { jid: author, nick: &removal.row.nick, ..Entry::new(LogKind::Message, payload) });
+    broadcast_message(room, &logged);
+}
+
+/// Whether `removal` is another site's moderation, which this room applies by hiding the message.
+fn keeps_content(info: &RoomInfo, removal: &DecodedRow) -> bool {
+    let hides = |peer| info.remote_policy(peer).moderation == RemoteModeration::Hide;
+    removal.row.nick.is_empty() && removal.row.ingress.as_ref().is_some_and(hides)
+}
+
+fn is_correction(logged: &DecodedRow) -> bool {
+    matches!(&logged.payload, Payload::Message(message) if contains(&message.content, ns::CORRECT.as_bytes()))
 }
 
 /// Whether this room log row is the message that `mark` refers to, either by log position or by stored id.

@@ -41,3 +41,4 @@ mod resource_limits;
 mod resync;
 mod service_settings;
 mod three_sites;
+mod versions;

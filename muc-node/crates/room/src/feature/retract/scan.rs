@@ -40,9 +40,9 @@ impl Scans {
         self.unfinished_from
     }
 
-    /// Records that the retraction at `seq`, which is being logged, may need a scan.
+    /// Records that the retractions from the position `seq` on may need a scan.
     pub(super) fn expect(&mut self, seq: Seq, outbox: &mut Outbox) {
-        if self.unfinished_from.is_none() {
+        if self.unfinished_from.is_none_or(|from| seq < from) {
             self.unfinished_from = Some(seq);
             outbox.persist(Row::Record(RecordRow { key: RECORD_KEY.into(), body: seq.0.to_be_bytes().into() }));
         }

@@ -12,7 +12,8 @@ use warren_model::{RecordRow, UnixMs};
 use super::target_of_row;
 use crate::state::{DecodedRow, Outbox};
 
-/// For one site and one kind of removal, so that neither another site nor a user can displace a moderation.
+/// For one site and one kind of removal, so that neither another site nor a user can displace a moderation. The
+/// log keeps the older removals, and [`RemovalTargets::covers`] tells when the room must read them.
 const MAX_IDS: usize = 1024;
 
 /// The removals that have come from one site, oldest first. Each is the [`authored`] hash of its target, and its time.
@@ -63,6 +64,12 @@ impl RemovalTargets {
         self.0.values().flat_map(|it| &it.moderated).any(|(target, _)| *target == moderated)
             || is_retracted(message.stanza_id, UnixMs(0))
             || message.client_ids.iter().flatten().any(|id| is_retracted(id, message.sent_at))
+    }
+
+    /// Whether [`Self::contains`] knows every removal that can apply to a message that was sent at this time.
+    pub(super) fn covers(&self, sent_at: UnixMs) -> bool {
+        let mut lists = self.0.values().flat_map(|targets| [&targets.moderated, &targets.retracted]);
+        lists.all(|list| list.len() < MAX_IDS || list.front().is_some_and(|(_, oldest)| *oldest < sent_at))
     }
 
     pub(super) fn on_append(&mut self, logged: &DecodedRow, room: &BareJid, outbox: &mut Outbox) {
