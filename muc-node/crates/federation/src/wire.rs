@@ -106,6 +106,8 @@ pub struct Fmuc {
     /// The message is part of an archive transfer, and too old for the history that joining clients receive. The
     /// receiving room archives it without showing it.
     pub archive_only: bool,
+    /// The message was written while the room was semi-anonymous, so only moderators may learn its author.
+    pub anonymous: bool,
     /// The sender did not apply the receiver's ban of the user in `from`. If `from` is the receiving room itself, the
     /// sender instead kept a message that the receiver's moderators had removed.
     pub removal_ignored: bool,
@@ -223,6 +225,7 @@ impl Fmuc {
                 ("mention", ns::WARREN_FMUC) if parsed.mentions.len() < MAX_MENTIONS => {
                     parsed.mentions.push(parse_mention(&child));
                 }
+                ("anonymous", ns::WARREN_FMUC) => parsed.anonymous = true,
                 ("past", ns::WARREN_FMUC) => parsed.archive_only = true,
                 ("kept", ns::WARREN_FMUC) => parsed.removal_ignored = true,
                 ("people", ns::WARREN_FMUC) => {

@@ -78,6 +78,9 @@ pub struct Message {
     /// The occupants have got this recovered message like a delayed one, and the archive shows it where it is stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub late: bool,
+    /// The message has come from a site on which the room was semi-anonymous at the time.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub anonymous: bool,
     /// When the message was written according to this site's clock, if a site on its route has a different time. The
     /// row keeps the origin's time, to which an erasure refers.
     #[serde(default, skip_serializing_if = "Option::is_none")]

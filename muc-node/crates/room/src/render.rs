@@ -209,7 +209,7 @@ impl RoomView<'_> {
             ns::SID,
             &[("by", self.info.jid().as_str()), ("id", &self.info.id_of(row))],
         );
-        for element in mention::wire::for_clients(self, message, &mention::of(self, row, message)) {
+        for element in mention::wire::for_clients(self, logged, message, &mention::of(self, row, message)) {
             writer = writer.el(element);
         }
         let occupant_id = self.occupants.id_of_author(logged, self.info);
@@ -226,7 +226,7 @@ impl RoomView<'_> {
     /// every release has removed from the messages of users and peers.
     pub(crate) fn public_author(self, logged: &DecodedRow) -> Option<&str> {
         let user = logged.row.jid.as_ref()?;
-        if !self.info.is_non_anonymous() || logged.row.nick.is_empty() || webhook::is_webhook(self.occupants, user) {
+        if self.info.is_anonymous(logged) || logged.row.nick.is_empty() || webhook::is_webhook(self.occupants, user) {
             return None;
         }
         user.as_str().split('/').next()

@@ -129,6 +129,7 @@ impl Room {
 
         let first_effect = effects.len();
         room.outbox.begin(now, effects);
+        feature::anonymity::restore(&mut room, &rows.records);
         room.occupants.reset_groups(&room.info, &mut room.outbox);
         for Undelivered { remote, from, .. } in rows.undelivered {
             room.outbox.push(Effect::Out(Output::Undelivered { remote, from }));
@@ -300,6 +301,7 @@ impl Room {
             && self.delivery.is_idle()
             && !self.peer_features.offers.keeps_loaded(&self.info)
             && !self.features.is_resuming_join()
+            && !self.features.is_scanning_log()
             && self.features.push.is_idle()
             && !self.federation.is_reading()
             && !self.peer_features.is_reading()
@@ -516,6 +518,7 @@ impl Room {
     pub(crate) fn append_as_of(&mut self, entry: Entry<'_>, as_of: Option<UnixMs>) -> Arc<DecodedRow> {
         let digest = entry.digest;
         let logged = self.log.append(entry, as_of, &self.info, &mut self.outbox);
+        feature::anonymity::on_append(&logged, &mut self.info, &mut self.outbox);
         self.delivery.on_append(&logged);
         self.federation.on_append(&logged, &self.info, &mut self.outbox);
         self.features.on_append(&logged, digest, &self.info, &mut self.outbox);

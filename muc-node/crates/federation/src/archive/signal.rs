@@ -107,6 +107,9 @@ pub struct Archived {
     pub time: UnixMs,
     pub written: Option<UnixMs>,
     pub subject: bool,
+    /// Only moderators may learn the author.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub anonymous: bool,
     pub author: Option<Jid>,
     pub nick: Box<str>,
     pub client_id: Option<Box<str>>,

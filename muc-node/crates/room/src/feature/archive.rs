@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_model::{Affiliation, QueryResult};
+use warren_model::{Affiliation, QueryResult, Role};
 use warren_xmpp::form::is_true;
 use warren_xmpp::{Condition, El, ErrorType, Head, IqType, Stanza, StanzaType, ns};
 
@@ -63,11 +63,17 @@ pub(crate) struct Archive {
     /// When the next queued query may start. It is cached, because the node asks for the room's next deadline after
     /// every input.
     due: Option<Duration>,
+    /// All queries wait, because the room does not know yet which authors it may name.
+    is_held: bool,
 }
 
 impl Archive {
+    pub(super) fn set_held(&mut self, is_held: bool) {
+        self.is_held = is_held;
+    }
+
     fn is_full(&self) -> bool {
-        self.running.len() + self.counting.len() >= MAX_RUNNING_PER_ROOM
+        self.is_held || self.running.len() + self.counting.len() >= MAX_RUNNING_PER_ROOM
     }
 
     /// The requests that wait for a store read.
@@ -128,10 +134,12 @@ impl Archive {
         }
         let affiliation = view.affiliation(&from.to_bare());
         let sender = view.occupants.nick_of(from).and_then(|nick| view.occupants.get(nick));
-        let full = view
-            .info
-            .sees_real_jids(sender.map_or_else(|| view.info.initial_role(affiliation), |occupant| occupant.role));
-        let requester = Requester { jid: from, sees_real_jids: full };
+        let role = sender.map_or_else(|| view.info.initial_role(affiliation), |occupant| occupant.role);
+        let requester = Requester {
+            jid: from,
+            sees_real_jids: view.info.sees_real_jids(role),
+            is_moderator: role == Role::Moderator,
+        };
         let query = stanza.content.find("query", ns::MAM);
         match query.map(|query| ArchiveQuery::parse(&query, view.info.jid(), &requester)).transpose() {
             Ok(query) => {
@@ -170,7 +178,7 @@ impl Archive {
         }
         if self.queued.is_empty() && self.reads().next().is_none() {
             // The empty collections would retain about 9 KiB in every room.
-            *self = Self::default();
+            *self = Self { is_held: self.is_held, ..Self::default() };
         }
         self.due = self.compute_deadline(outbox);
         None

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use warren_model::{Affiliation, Anonymity, Generation, LogKind, RecordRow, RoomConfig, Row, UserCreated};
 
-use super::{affiliation, groups, leave};
+use super::{affiliation, anonymity, groups, leave};
 use crate::payload::{Cause, ConfigChange, Leave, Payload};
 use crate::render;
 use crate::room::Room;
@@ -30,6 +30,9 @@ pub(crate) fn change(room: &mut Room, config: RoomConfig) {
     let is_new = room.info.is_new() || room.info.is_locked();
     let config = Arc::new(config);
     let old = room.info.replace_config(config.clone(), &room.log, &mut room.outbox);
+    if old.anonymity != config.anonymity {
+        anonymity::on_change(room);
+    }
     let codes = if is_new { Vec::new() } else { change_status_codes(&old, &config) };
 
     let bookmark = bookmark_record(&config);

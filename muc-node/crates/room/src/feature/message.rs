@@ -131,6 +131,7 @@ pub(crate) fn log_local_message(
                 early: false,
                 recovered: false,
                 late: false,
+                anonymous: false,
                 written_at: None,
                 files: attachment::uploads(room.info.site(), user, content, kind),
                 mentions,

@@ -9,6 +9,7 @@ mod admin;
 pub(crate) mod affiliation;
 pub(crate) mod affiliation_versions;
 pub(crate) mod alert;
+pub(crate) mod anonymity;
 pub(crate) mod archive;
 pub(crate) mod blocking;
 mod bounce;
@@ -90,6 +91,7 @@ pub use transient::is_transient_message;
 /// The state that features keep between stanzas. Each field is used by the module that defines its type.
 #[derive(Debug, Default)]
 pub(crate) struct FeatureState {
+    anonymity_scan: anonymity::Scan,
     archive: archive::Archive,
     dismissals: dismissal::Dismissals,
     erased_users: erased_users::ErasedUsers,
@@ -162,6 +164,10 @@ impl FeatureState {
     /// missed.
     pub(crate) fn is_resuming_join(&self) -> bool {
         self.reconnects.is_reading()
+    }
+
+    pub(crate) fn is_scanning_log(&self) -> bool {
+        self.anonymity_scan.is_running()
     }
 
     pub(crate) fn pending_joins(&self) -> &pending_joins::PendingJoins {

@@ -30,6 +30,13 @@ pub(super) fn message(
         let linked = if topology.shares_files_with(peer) { &[] } else { message.files.as_slice() };
         fmuc = fmuc.children(mention::wire::for_peer(info, topology.occupants, message, linked));
     }
+    // The peer's room may have ended its anonymity by now. A live message needs no mark, which saves bytes.
+    if info.is_anonymous(permit.item())
+        && (delayed || message.anonymous || info.is_non_anonymous())
+        && topology.state.is_warren(peer)
+    {
+        fmuc = fmuc.child(El::ns("anonymous", ns::WARREN_FMUC));
+    }
     let row = &permit.item().row;
     let origin = message.origin.as_ref().unwrap_or(info.jid());
     let written = message.written_at.map(wire::written_element);

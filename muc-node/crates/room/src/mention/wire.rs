@@ -9,7 +9,7 @@ use warren_xmpp::{El, ns};
 
 use crate::attachment::{Offsets, local_offsets};
 use crate::payload::{Mention, Message};
-use crate::state::{Occupants, RoomInfo, RoomView};
+use crate::state::{DecodedRow, Occupants, RoomInfo, RoomView};
 
 /// The children of `<fmuc/>`. The peer gets links to this site's copies of the files in `linked`.
 pub(crate) fn for_peer(
@@ -36,7 +36,7 @@ pub(crate) fn for_peer(
 
 /// The children of a message for clients. An anonymous room never connects an address with an occupant id: it repeats
 /// an address that the author wrote, without the range that would confirm it.
-pub(crate) fn for_clients(view: RoomView<'_>, message: &Message, mentions: &[Mention]) -> Vec<El> {
+pub(crate) fn for_clients(view: RoomView<'_>, logged: &DecodedRow, message: &Message, mentions: &[Mention]) -> Vec<El> {
     if mentions.is_empty() {
         return Vec::new();
     }
@@ -47,8 +47,8 @@ pub(crate) fn for_clients(view: RoomView<'_>, message: &Message, mentions: &[Men
             return Some(with_range(element(mention), &mention.range, &offsets));
         }
         let user = mention.user.as_ref()?;
-        let shows_addresses =
-            info.is_non_anonymous() && (mention.by_address || info.config().broadcast_roles().is_none());
+        let shows_addresses = !info.is_anonymous(logged)
+            && (mention.by_address || info.config().broadcast_roles().is_none() && !info.conceals_account(user));
         let element = if shows_addresses {
             element(mention).attr("jid", user.as_str())
         } else if mention.by_address {

@@ -11,9 +11,10 @@ use warren_model::{
     RemotePolicy, Role, RoomConfig, RoomId, RoomInstance, RoomRow, Row, Seq, UnixMs, UserCreated, Webhook,
 };
 
-use super::{Occupant, Outbox, RoomLog};
+use super::{AnonymousPast, DecodedRow, Occupant, Outbox, RoomLog};
 use crate::ids::Keys;
 use crate::io::{Effect, Site};
+use crate::payload::Payload;
 use crate::store_tools::config_to_store;
 
 /// The identity, the keys and the current configuration of a room.
@@ -30,6 +31,7 @@ pub(crate) struct RoomInfo {
     standby: Option<BareJid>,
     /// The room is a conversation in which one member blocks the other.
     conceals_members: bool,
+    anonymous_past: AnonymousPast,
     created_webhooks: BTreeMap<Box<str>, CreatedWebhook>,
 }
 
@@ -44,6 +46,7 @@ impl RoomInfo {
             shares: Shares::default(),
             standby: None,
             conceals_members: false,
+            anonymous_past: AnonymousPast::default(),
             created_webhooks: BTreeMap::new(),
         }
     }
@@ -244,6 +247,24 @@ impl RoomInfo {
     /// Whether an occupant with this role sees real JIDs (XEP-0045 4.2).
     pub(crate) fn sees_real_jids(&self, role: Role) -> bool {
         self.is_non_anonymous() || role == Role::Moderator
+    }
+
+    /// Whether only moderators may learn who wrote a message. That is so if the room is semi-anonymous, or if this room
+    /// or the author's was when the message was written.
+    pub(crate) fn is_anonymous(&self, logged: &DecodedRow) -> bool {
+        !self.is_non_anonymous()
+            || self.anonymous_past.covers(logged.row.seq)
+            || matches!(&logged.payload, Payload::Message(message) if message.anonymous)
+    }
+
+    /// See [`AnonymousPast::conceals`].
+    pub(crate) fn conceals_account(&self, user: &BareJid) -> bool {
+        self.anonymous_past.conceals(user, &self.keys)
+    }
+
+    /// The caller stores any change.
+    pub(crate) fn anonymous_past_mut(&mut self) -> (&mut AnonymousPast, &Keys) {
+        (&mut self.anonymous_past, &self.keys)
     }
 
     /// The role that an occupant with this affiliation gets on joining (XEP-0045 5.1.2).

@@ -5,6 +5,7 @@
 
 mod activity;
 mod affiliations;
+mod anonymous_past;
 mod delivery;
 mod history;
 mod hooks;
@@ -17,6 +18,7 @@ mod reply_throttle;
 mod view;
 
 pub(crate) use affiliations::{Affiliations, MentionIndex, mask_ban, mention_key};
+pub(crate) use anonymous_past::AnonymousPast;
 pub(crate) use delivery::{Catchup, Delivery, Target};
 pub use history::HISTORY_WINDOW;
 pub(crate) use history::content_len;

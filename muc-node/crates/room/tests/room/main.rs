@@ -5,6 +5,7 @@
 
 mod affiliations;
 mod announcements;
+mod anonymity;
 mod archive;
 mod attachments;
 mod authors;

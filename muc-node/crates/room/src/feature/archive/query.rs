@@ -76,6 +76,8 @@ impl Author {
 pub(super) struct Requester<'a> {
     pub jid: &'a Jid,
     pub sees_real_jids: bool,
+    /// A moderator also sees the authors of anonymous messages.
+    pub is_moderator: bool,
 }
 
 /// The form that lists the supported filters (section 4.1.5).

@@ -53,7 +53,7 @@ pub(crate) fn render_forwarded(
         None => stanza.raw(&attachment::for_clients(view.info.site(), message)),
     };
     stanza = stanza.child(El::ns("stanza-id", ns::SID).attr("by", view.info.jid().as_str()).attr("id", id));
-    stanza = stanza.children(mention::wire::for_clients(view, message, mentions));
+    stanza = stanza.children(mention::wire::for_clients(view, logged, message, mentions));
     let occupant_id = view.occupants.id_of_author(logged, view.info);
     if !occupant_id.is_empty() {
         stanza = stanza.child(El::ns("occupant-id", ns::OCCUPANT_ID).attr("id", occupant_id));

@@ -31,8 +31,8 @@ const MAX_COUNTED_ROWS: usize = 50_000;
 #[derive(Debug)]
 pub(super) struct RunningQuery {
     pub head: Head,
-    /// Whether the requester may see real JIDs.
-    show_real_jids: bool,
+    /// Whether the requester may see the authors of anonymous messages.
+    is_moderator: bool,
     /// `None` for a metadata request, which needs only the first and the last message.
     page: Option<Page>,
     search: Option<Search>,
@@ -64,7 +64,7 @@ impl RunningQuery {
     ) -> (Self, Query) {
         let mut request = Self {
             head,
-            show_real_jids: requester.sees_real_jids,
+            is_moderator: requester.is_moderator,
             page: None,
             search: None,
             period: (UnixMs(0), UnixMs(u64::MAX)),
@@ -150,7 +150,13 @@ impl RunningQuery {
     }
 
     /// Adds a batch from the first range in `scans` to the results. That range then shrinks to its unread part.
-    fn collect(&mut self, batch: Batch, info: &RoomInfo) {
+    fn collect(&mut self, mut batch: Batch, info: &RoomInfo) {
+        if let Some(Page { author: Some(Author::User(user)), .. }) = &self.page
+            && !self.is_moderator
+            && self.head.from.as_ref().is_none_or(|reader| reader.to_bare() != user.to_bare())
+        {
+            batch.matches.retain(|row| DecodedRow::decode(row.clone()).is_some_and(|it| !info.is_anonymous(&it)));
+        }
         let Some(scan) = self.scans.front_mut() else { return };
         if scan.backwards {
             scan.before = batch.reached;
@@ -239,7 +245,7 @@ impl RunningQuery {
                     message,
                     &to,
                     page.queryid.as_deref(),
-                    self.show_real_jids,
+                    self.is_moderator || !view.info.is_anonymous(&logged),
                 ));
             }
         }

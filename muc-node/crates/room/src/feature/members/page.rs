@@ -84,7 +84,10 @@ pub(super) fn render(
     let affiliation = view.affiliation(&reader.bare());
     let may_list = |listed| admin::may_list_affiliation(view.info, affiliation, reader.role, listed);
     let sees_present_accounts = view.info.sees_real_jids(reader.role);
-    let sees_absent_accounts = may_list(Affiliation::Member);
+    let sees_absent_account = |user: &BareJid| {
+        may_list(Affiliation::Member)
+            && (reader.role == warren_model::Role::Moderator || !view.info.conceals_account(user))
+    };
     let site = view.info.site();
     let sees_names = site.is_account(&reader.sessions[0].jid);
     let has_text = |name: &str| fold_name(name).contains(&request.search);
@@ -107,7 +110,8 @@ pub(super) fn render(
     let absent = if is_lookup { None } else { absent };
     let absent = absent.into_iter().flat_map(Absent::users).filter_map(|user| {
         let name = name_of(view, listings, user)?;
-        matches(name, sees_absent_accounts.then_some(&**user)).then_some(Person::Absent(user, name))
+        matches(name, (!request.search.is_empty() && sees_absent_account(user)).then_some(&**user))
+            .then_some(Person::Absent(user, name))
     });
 
     let mut bytes = 0;
@@ -123,7 +127,7 @@ pub(super) fn render(
                     .attr("nick", name)
                     .attr_opt("id", has_id.then(|| String::from(view.info.keys().occupant_id_via(user, peer))))
                     .attr_opt("site", peer.map(|peer| peer.domain().as_str()))
-                    .attr_opt("jid", sees_absent_accounts.then(|| user.as_str()))
+                    .attr_opt("jid", sees_absent_account(user).then(|| user.as_str()))
                     .attr_opt("affiliation", may_list(affiliation).then(|| affiliation.as_str()))
             }
         };

@@ -247,6 +247,7 @@ impl Repair<'_> {
             files: file_source.files(info.site(), author, content, entry.kind()),
             recovered: true,
             late: is_late,
+            anonymous: entry.anonymous,
             ..Message::default()
         };
         if is_late {

@@ -257,6 +257,7 @@ fn archived(info: &RoomInfo, permit: &Permit<'_, DecodedRow>) -> Option<Archived
         time: row.sent_at,
         written: message.written_at,
         subject: row.kind == LogKind::Subject,
+        anonymous: info.is_anonymous(logged),
         author: row.jid.clone(),
         nick: row.nick.clone(),
         client_id: message.id.clone(),

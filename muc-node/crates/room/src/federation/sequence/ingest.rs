@@ -141,6 +141,7 @@ impl Sequence<'_> {
                 hidden_until: None,
                 recovered: false,
                 late: false,
+                anonymous: fmuc.anonymous,
                 early: fmuc.early.is_some(),
                 // All sites must compare subjects by the same time.
                 written_at: if kind == LogKind::Message {
