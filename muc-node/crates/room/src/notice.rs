@@ -73,6 +73,8 @@ pub(crate) enum NoticeKind {
     FileNotKept,
     /// The recipient has kicked a member of a private room, who can enter again.
     StillMember,
+    /// A service administrator has entered or read a private room without being a member.
+    Administrator,
 }
 
 impl NoticeKind {
@@ -100,6 +102,7 @@ impl NoticeKind {
             Self::Outsiders => "outsiders",
             Self::FileNotKept => "file-not-kept",
             Self::StillMember => "still-member",
+            Self::Administrator => "administrator",
         }
     }
 }

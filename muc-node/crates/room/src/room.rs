@@ -536,8 +536,12 @@ impl Room {
             let text = "the room is locked until its owner has configured it: try again in a minute";
             return self.outbox.refuse(&stanza.head, ErrorType::Cancel, Condition::ItemNotFound, text);
         }
+        let is_overseer = feature::oversight::is_overseer(self.view(), &incoming.from);
         if !feature::ALL.iter().any(|feature| (feature.handle)(self, &incoming)) {
             feature::refuse_unhandled(&mut self.outbox, &incoming);
+        }
+        if is_overseer {
+            feature::oversight::note_own_membership(self, &incoming.from.to_bare());
         }
     }
 

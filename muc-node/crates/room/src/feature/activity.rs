@@ -8,7 +8,7 @@ use warren_xmpp::form::{Field, FieldExt, FieldType, field};
 use warren_xmpp::ns;
 
 use super::pending_joins::PendingJoins;
-use super::{archive, notify};
+use super::{archive, notify, oversight};
 use crate::state::{RoomInfo, RoomLog, RoomView};
 
 /// The users to notify of activity while they are not in the room. Each is a member or has registered a nick, matches
@@ -28,9 +28,10 @@ pub(crate) fn absent_notifiable_users(
     users.filter(|user| !notify::is_present(view.occupants, pending_joins, user)).cloned().collect()
 }
 
-/// Whether a user may read the room's messages without being an occupant.
+/// Whether a user may get the room's messages without being an occupant. A service administrator's rank does not count
+/// in a private room, because a notification leaves no notice there.
 pub(crate) fn may_read_while_absent(view: RoomView<'_>, user: &BareJid) -> bool {
-    archive::may_read(view, &user.clone().into()).is_ok()
+    archive::may_read(view, user).is_ok() && !oversight::is_overseer(view, user)
 }
 
 /// The activity field for disco#info, or `None` if the room is not public, open and persistent.

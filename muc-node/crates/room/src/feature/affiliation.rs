@@ -6,7 +6,7 @@ use warren_model::{Affiliation, AffiliationRow, Row};
 use warren_xmpp::{Condition, ErrorType};
 
 use super::admin::{Actor, FORBIDDEN, NOT_ALLOWED};
-use super::{affiliation_versions, dismissal, groups, leave, register, role};
+use super::{affiliation_versions, dismissal, groups, leave, oversight, register, role};
 use crate::federation::sharing::IS_MOVING;
 use crate::io::Effect;
 use crate::payload::{Cause, Leave};
@@ -145,6 +145,7 @@ pub(crate) fn set(
             .recheck_remote_occupant(&nick, &Leave { cause, reason, actor: actor.clone(), ..Leave::default() });
     }
     update_occupants(room, before, reason, actor.as_deref());
+    oversight::note_presence(room, user);
 }
 
 /// The local occupants whom `site` appoints or dismisses as service administrators, with their present affiliations.

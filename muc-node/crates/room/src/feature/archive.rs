@@ -22,7 +22,7 @@ pub(super) use self::render::render_forwarded;
 use self::running::RunningQuery;
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
 use super::unread::UnreadCount;
-use super::{Feature, Incoming};
+use super::{Feature, Incoming, oversight};
 use crate::federation::FederationState;
 use crate::io::ReadId;
 use crate::reader::Reader;
@@ -205,6 +205,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
             room.outbox.send_result(&stanza.head, Some(El::ns("query", ns::MAM).child(filter_form())));
         }
         (StanzaType::Iq(IqType::Get), "metadata") | (StanzaType::Iq(IqType::Set), "query") => {
+            oversight::note_reading(room, from);
             let Parts { view, federation, features, outbox } = room.split();
             features.archive.start(stanza, from, view, federation, outbox);
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use warren_model::{Affiliation, Anonymity, Generation, LogKind, RecordRow, RoomConfig, Row, UserCreated};
 
-use super::{affiliation, anonymity, groups, leave};
+use super::{affiliation, anonymity, groups, leave, oversight};
 use crate::payload::{Cause, ConfigChange, Leave, Payload};
 use crate::render;
 use crate::room::Room;
@@ -70,6 +70,11 @@ pub(crate) fn change(room: &mut Room, config: RoomConfig) {
             .collect();
         for nick in non_members {
             leave::remove_occupant(room, &nick, &Leave { cause: Cause::MembersOnly, ..Leave::default() });
+        }
+    }
+    if config.members_only && !old.members_only || config.password.is_some() && old.password.is_none() {
+        for administrator in room.info.site().admins().cloned().collect::<Vec<_>>() {
+            oversight::note_presence(room, &administrator);
         }
     }
     if !is_new {

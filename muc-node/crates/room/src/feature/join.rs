@@ -15,7 +15,7 @@ use warren_xmpp::{Condition, Content, El, ErrorType, PresenceType, Stanza, Stanz
 use super::fast_reconnect::{self, wants_annotation};
 use super::pending_joins::PendingJoins;
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
-use super::{Feature, Incoming, affiliation_versions, leave, members, nick, presence, sanitize_presence};
+use super::{Feature, Incoming, affiliation_versions, leave, members, nick, oversight, presence, sanitize_presence};
 use crate::federation::sharing;
 use crate::payload::{HistoryLimits, Join, Payload};
 use crate::render::Reflection;
@@ -403,6 +403,7 @@ fn complete_join(room: &mut Room, incoming: &Incoming<'_>, nick: &Nick, limits: 
     }
     room.occupants.put_in_group(nick, seq, &room.info, &mut room.outbox);
     room.federation().sequence().federate_row(&logged);
+    oversight::note_presence(room, &incoming.from.to_bare());
     // Otherwise the statement follows the client's first archive query.
     if room.info.config().archive_disabled {
         room.federation().sender().sharing().disclose_to(&incoming.from);

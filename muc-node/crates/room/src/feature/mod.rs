@@ -40,6 +40,7 @@ pub(crate) mod nick;
 pub(crate) mod notify;
 mod notify_preference;
 mod outsiders;
+pub(crate) mod oversight;
 pub(crate) mod pending_joins;
 mod people;
 mod ping;
@@ -102,6 +103,7 @@ pub(crate) struct FeatureState {
     mention_all_rates: urgent::UrgentRates,
     nick_rate: nick::NickRate,
     notifier: notify::Notifier,
+    oversight: oversight::RecentNotices,
     pending_joins: pending_joins::PendingJoins,
     pending_notices: change_notices::PendingNotices,
     people_requests: Gcra,

@@ -27,6 +27,7 @@ mod members;
 mod mentions;
 mod notify;
 mod openfire;
+mod oversight;
 mod overtaking;
 mod peer_throttle;
 mod peering_health;
