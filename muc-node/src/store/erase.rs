@@ -268,10 +268,11 @@ fn erase_from_room(
     let (id, now) = (room.id, clock::wall());
     let mut config = stored_config(&room.config).unwrap_or_default();
     let mut erasure = Erasure::new(user.clone());
+    let keys = warren_room::ids::Keys::of(&rows);
 
     let mut after = Seq(0);
     while let Some(page) = next_page(store.reader(), id, &mut after)? {
-        erasure.collect_nicks(&page, &config);
+        erasure.collect_nicks(&page, &config, &keys);
     }
     let mut after = Seq(0);
     while erasure.has_entries()

@@ -13,8 +13,9 @@ use warren_model::{Affiliation, AffiliationRow, LogKind, LogRow, RoomConfig, Seq
 use warren_xmpp::{Content, El, ns};
 
 use crate::feature::{Moderation, moderation_notice};
+use crate::ids::Keys;
 use crate::payload::{Message, Payload};
-use crate::store_tools::Author;
+use crate::store_tools::{Author, prosody_occupant_id};
 
 pub use crate::feature::erased_users::ErasedUsers;
 pub use crate::federation::presence::listing_removal;
@@ -34,6 +35,14 @@ pub struct Erasure {
     user: BareJid,
     /// Every nickname that the user has had in the room.
     nicks: BTreeSet<Box<str>>,
+    /// Those of `nicks` that another user has at the position which the second pass has reached.
+    #[serde(default)]
+    nicks_of_others: BTreeSet<Box<str>>,
+    /// The user's occupant ids (XEP-0421), by which a moderation identifies its moderator.
+    #[serde(default)]
+    occupant_ids: BTreeSet<Box<str>>,
+    #[serde(default)]
+    has_moderated: bool,
     /// The latest time of the user's entries. It is in the future if the clock was set back since.
     #[serde(default)]
     latest_at: UnixMs,
@@ -72,7 +81,15 @@ impl Erasure {
 
     /// Starts the erasure of `user`.
     pub fn new(user: BareJid) -> Self {
-        Self { user, nicks: BTreeSet::new(), latest_at: UnixMs(0), report: Report::default() }
+        Self {
+            user,
+            nicks: BTreeSet::new(),
+            nicks_of_others: BTreeSet::new(),
+            occupant_ids: BTreeSet::new(),
+            has_moderated: false,
+            latest_at: UnixMs(0),
+            report: Report::default(),
+        }
     }
 
     /// The user who is being erased.
@@ -80,14 +97,26 @@ impl Erasure {
         &self.user
     }
 
-    /// Records the user's nicknames in one page of the room log.
-    pub fn collect_nicks(&mut self, page: &[LogRow], config: &RoomConfig) {
+    /// Records the user's nicknames and occupant ids in one page of the room log.
+    pub fn collect_nicks(&mut self, page: &[LogRow], config: &RoomConfig, keys: &Keys) {
+        self.occupant_ids.extend([false, true].map(|is_remote| keys.occupant_id(&self.user, is_remote)));
+        self.occupant_ids
+            .extend(config.owners.occupant_id_salt.as_ref().map(|salt| prosody_occupant_id(salt, &self.user)));
         let author = Author::new(&self.user, Some(config));
         for row in page.iter().filter(|row| author.wrote(row)) {
             if let Some(Payload::Nick(change)) = Payload::decode(&row.payload) {
                 self.nicks.insert(change.new);
             }
             self.nicks.insert(row.nick.clone());
+            if keys.is_legacy() {
+                self.occupant_ids.insert(keys.occupant_id_via(&self.user, row.ingress.as_ref()));
+            }
+        }
+        // The log may have nothing else of a moderator, because joins and leaves expire.
+        for row in page.iter().filter(|row| row.kind == LogKind::Message && row.nick.is_empty()) {
+            if let Some(Payload::Message(notice)) = Payload::decode(&row.payload) {
+                self.has_moderated |= self.is_moderator_in(&notice.content, "retract");
+            }
         }
         // An interrupted erasure may already have removed the author from an entry.
         let may_be_own = |row: &&LogRow| author.wrote(row) || row.jid.is_none() && row.ingress.is_none();
@@ -101,7 +130,7 @@ impl Erasure {
 
     /// Whether [`Self::collect_nicks`] has found any entry of the user.
     pub fn has_entries(&self) -> bool {
-        !self.nicks.is_empty()
+        !self.nicks.is_empty() || self.has_moderated
     }
 
     /// Returns the entries of `page` that contain data of the user, with that data removed.
@@ -115,10 +144,13 @@ impl Erasure {
         config: &RoomConfig,
         now: UnixMs,
     ) -> Result<Vec<LogRow>, UnreadableEntry> {
-        let author = Author::new(&self.user, Some(config));
+        let user = self.user.clone();
+        let author = Author::new(&user, Some(config));
         let mut redacted = Vec::new();
         for row in page {
-            redacted.extend(self.redact(row, author.wrote(row), room, now)?);
+            let is_by_user = author.wrote(row);
+            redacted.extend(self.redact(row, is_by_user, room, now)?);
+            self.follow_nicks(row, is_by_user);
         }
         let messages = redacted.iter().filter(|row| row.kind == LogKind::Message).count();
         self.report.messages += messages as u64;
@@ -178,6 +210,43 @@ impl Erasure {
         self.report
     }
 
+    /// Whether `nick` is the user's at the current position. That is assumed unless the log shows another holder,
+    /// because an interrupted erasure may have redacted the user's join.
+    fn has_nick(&self, nick: &str) -> bool {
+        self.nicks.contains(nick) && !self.nicks_of_others.contains(nick)
+    }
+
+    /// Tracks which of the user's nicknames another user has after `row`.
+    fn follow_nicks(&mut self, row: &LogRow, is_by_user: bool) {
+        if row.jid.is_none() || !matches!(row.kind, LogKind::Join | LogKind::Leave | LogKind::Nick) {
+            return;
+        }
+        let taken = match Payload::decode(&row.payload) {
+            Some(Payload::Leave(leave)) if leave.others_stay => return,
+            Some(Payload::Join(_)) => Some(row.nick.clone()),
+            Some(Payload::Nick(change)) => Some(change.new),
+            _ => None,
+        };
+        self.nicks_of_others.remove(&row.nick);
+        if let Some(nick) = taken.filter(|nick| !is_by_user && self.nicks.contains(nick)) {
+            self.nicks_of_others.insert(nick);
+        }
+    }
+
+    /// Whether the element `name` in `xml` names the user as a moderator (XEP-0425). The moderation of another site
+    /// has only a nickname if its moderator was absent here.
+    fn is_moderator_in(&self, xml: &[u8], name: &str) -> bool {
+        let content = Content::parse(xml).unwrap_or_default();
+        let details = content.find(name, ns::RETRACT).map(|element| element.children()).unwrap_or_default();
+        let Some(moderated) = details.find("moderated", ns::MODERATE) else { return false };
+        let children = moderated.children();
+        if let Some(id) = children.find("occupant-id", ns::OCCUPANT_ID).and_then(|element| element.attr("id")) {
+            return self.occupant_ids.contains(&*id);
+        }
+        let by = moderated.attr("by").and_then(|by| Jid::new(&by).ok());
+        by.is_some_and(|by| by.resource().is_some_and(|nick| self.nicks.contains(nick.as_str())))
+    }
+
     /// Returns the room log entry with the user's data removed, or `None` if the entry contains no data of the user.
     fn redact(
         &self,
@@ -189,7 +258,7 @@ impl Erasure {
         let Some(mut payload) = Payload::decode(&row.payload) else {
             return if is_by_user { Err(UnreadableEntry { room: room.clone(), seq: row.seq }) } else { Ok(None) };
         };
-        let is_actor = |actor: Option<&str>| actor.is_some_and(|actor| self.nicks.contains(actor));
+        let is_actor = |actor: Option<&str>| actor.is_some_and(|actor| self.has_nick(actor));
         match &mut payload {
             Payload::Message(message) if is_by_user => {
                 let (id, origin) = (message.id.take(), message.origin.take());
@@ -226,11 +295,11 @@ impl Erasure {
                         moved.nick = Box::default();
                     }
                 }
-                leave.actor = leave.actor.take().filter(|actor| !self.nicks.contains(actor));
+                leave.actor = leave.actor.take().filter(|actor| !self.has_nick(actor));
             }
             Payload::Role(change) if is_by_user || is_actor(change.actor.as_deref()) => {
                 change.reason = None;
-                change.actor = change.actor.take().filter(|actor| !self.nicks.contains(actor));
+                change.actor = change.actor.take().filter(|actor| !self.has_nick(actor));
             }
             _ if is_by_user => {}
             _ => return Ok(None),
@@ -246,10 +315,8 @@ impl Erasure {
     /// `message` can be the room's notice of a moderation, or the tombstone of a moderated message. Returns whether
     /// anything was removed.
     fn redact_moderation(&self, message: &mut Message, room: &BareJid) -> bool {
-        let is_user =
-            |by: Option<Jid>| by.is_some_and(|by| by.resource().is_some_and(|nick| self.nicks.contains(nick.as_str())));
         let notice = Content::parse(&message.content).ok().and_then(|content| Moderation::parse(&content));
-        if let Some(notice) = notice.filter(|notice| is_user(notice.by.clone())) {
+        if let Some(notice) = notice.filter(|_| self.is_moderator_in(&message.content, "retract")) {
             message.content = moderation_notice(room, &notice.id, None, None).bytes().to_vec().into();
             return true;
         }
@@ -257,9 +324,7 @@ impl Erasure {
         let Some(retracted) = retracted.as_ref().and_then(|retracted| retracted.find("retracted", ns::RETRACT)) else {
             return false;
         };
-        let inner = retracted.children();
-        let by = inner.find("moderated", ns::MODERATE).and_then(|moderated| Jid::new(&moderated.attr("by")?).ok());
-        let is_by_user = is_user(by);
+        let is_by_user = self.is_moderator_in(retracted.bytes, "retracted");
         if is_by_user {
             message.retracted = Some(tombstone(retracted.attr("stamp").unwrap_or_default()).into());
         }
@@ -280,7 +345,7 @@ mod tests {
     fn erasure_removes_the_moderator_from_notices_and_tombstones() {
         let (user, room) = (BareJid::new("hatter@wonderland.lit").unwrap(), BareJid::new("r@rooms.lit").unwrap());
         let erasure = Erasure { nicks: ["Hatter".into()].into(), ..Erasure::new(user) };
-        let by = |nick: &str| moderation_notice(&room, "one", Some((nick, Some("id"))), Some("rude"));
+        let by = |nick: &str| moderation_notice(&room, "one", Some((nick, None)), Some("rude"));
         let retracted_by = |nick: &str| {
             let retract = by(nick).find("retract", ns::RETRACT).unwrap().children();
             El::ns("retracted", ns::RETRACT).attr("stamp", "2026").raw(retract.bytes()).to_bytes().to_vec()

@@ -100,7 +100,7 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
     room.federation().sequence().begin_held_erasure(erasure.user(), scan.end);
     let page = &step.page[..step.page.partition_point(|row| row.seq <= scan.end)];
     match scan.pass {
-        Pass::CollectNicks => erasure.collect_nicks(page, room.info.config()),
+        Pass::CollectNicks => erasure.collect_nicks(page, room.info.config(), room.info.keys()),
         Pass::Redact => redact_page(room, &mut erasure, page)?,
     }
     match page.last().filter(|last| last.seq < scan.end) {

@@ -145,3 +145,35 @@ fn erasure_ends_and_warns_if_the_user_rejoins_meanwhile() {
     assert!(report.notes.last().unwrap().contains("repeat the command"), "{report:?}");
     assert_eq!((report.messages, harness.room.session_count()), (0, 2));
 }
+
+#[test]
+fn erasure_spares_another_moderator_who_had_the_same_nick() {
+    const DORMOUSE: &str = "dormouse@mad.lit/d";
+    let mut harness = room();
+    harness.leave(ALICE, "Alice");
+    harness.leave(HATTER, "Hatter");
+    for (moderator, reason) in [(ALICE, "before"), (HATTER, "erased"), (ALICE, "after")] {
+        harness.join(moderator, "Duty");
+        harness.join(DORMOUSE, "Dormouse");
+        harness.send_message(DORMOUSE, "<body>treacle</body>");
+        let id = harness.logged_ids().pop().unwrap();
+        let removal = format!("<retract xmlns='{}'/><reason>hidden {reason}</reason>", ns::RETRACT);
+        harness.send_iq(
+            moderator,
+            "set",
+            &format!("<moderate xmlns='{}' id='{id}'>{removal}</moderate>", ns::MODERATE),
+        );
+        let kick = format!("<item nick='Dormouse' role='none'><reason>kicked {reason}</reason></item>");
+        harness.send_iq(moderator, "set", &format!("<query xmlns='{}'>{kick}</query>", ns::MUC_ADMIN));
+        harness.leave(moderator, "Duty");
+    }
+    erase_hatter(&mut harness, 10).unwrap();
+    let count = |text: &str| {
+        let has = |payload: &[u8], text: &str| String::from_utf8_lossy(payload).contains(text);
+        harness.log().iter().filter(|row| has(&row.payload, text) && has(&row.payload, "Duty")).count()
+    };
+    // A moderation is in its notice and in the tombstone.
+    assert_eq!(["hidden before", "hidden after", "kicked before", "kicked after"].map(count), [2, 2, 1, 1]);
+    assert_eq!(count("Duty"), 6);
+    assert!(!harness.log_contains("erased"));
+}

@@ -75,7 +75,7 @@ impl Removal<'_> {
             scan.result = SiteState::Failed;
         }
         if scan.pass == Pass::CollectNicks {
-            scan.erasure.collect_nicks(page, self.room.info.config());
+            scan.erasure.collect_nicks(page, self.room.info.config(), self.room.info.keys());
         } else if erase::redact_page(self.room, &mut scan.erasure, page).is_err() {
             scan.result = SiteState::Failed;
         }
