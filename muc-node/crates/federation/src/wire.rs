@@ -210,7 +210,7 @@ impl Fmuc {
                 ("path", ns::WARREN_FMUC) => parsed.path = Some(parse_rooms(&child.text(), MAX_PATH_ROOMS)),
                 ("ban", ns::WARREN_FMUC) => {
                     let jid = child.attr("jid").and_then(|jid| BareJid::new(&jid).ok());
-                    parsed.ban = BanSignal::parse(text("type").as_deref(), jid);
+                    parsed.ban = BanSignal::parse(text("type").as_deref(), jid, child.attr("reason").map(Into::into));
                 }
                 ("copy", ns::WARREN_FMUC) => parsed.stored_offer = Some(read_offer(&child)),
                 ("requires", ns::WARREN_FMUC) => parsed.required_offer = read_offer(&child),

@@ -158,14 +158,17 @@ pub enum BanSignal {
     Query(BareJid),
     /// The ban of this user or domain has ended.
     Lifted(BareJid),
+    /// An equal site has banned this person, with this reason, and will report the end of the ban.
+    Imposed(BareJid, Option<Box<str>>),
 }
 
 impl BanSignal {
-    pub(super) fn parse(type_: Option<&str>, jid: Option<BareJid>) -> Option<Self> {
+    pub(super) fn parse(type_: Option<&str>, jid: Option<BareJid>, reason: Option<Box<str>>) -> Option<Self> {
         match type_? {
             "tracked" => Some(Self::Tracked),
             "query" => jid.map(Self::Query),
             "lifted" => jid.map(Self::Lifted),
+            "imposed" => jid.map(|jid| Self::Imposed(jid, reason)),
             _ => None,
         }
     }
@@ -175,8 +178,10 @@ impl BanSignal {
             Self::Tracked => ("tracked", None),
             Self::Query(jid) => ("query", Some(jid.as_str())),
             Self::Lifted(jid) => ("lifted", Some(jid.as_str())),
+            Self::Imposed(jid, _) => ("imposed", Some(jid.as_str())),
         };
-        El::ns("ban", ns::WARREN_FMUC).attr("type", type_).attr_opt("jid", jid)
+        let reason = if let Self::Imposed(_, reason) = self { reason.as_deref() } else { None };
+        El::ns("ban", ns::WARREN_FMUC).attr("type", type_).attr_opt("jid", jid).attr_opt("reason", reason)
     }
 }
 

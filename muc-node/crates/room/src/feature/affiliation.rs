@@ -57,12 +57,15 @@ pub(super) fn may_set_affiliation(
     }
     // A user who is banned from the service keeps the listed affiliation, which protects the entry as usual.
     let current = affiliations.effective(user, info).max(affiliations.listed(user));
+    // A ban also covers the person's accounts on equal sites.
+    let others = if value == Affiliation::Outcast { info.policy().other_accounts_of(user) } else { Vec::new() };
+    let current = others.iter().map(|account| affiliations.effective(account, info)).fold(current, Affiliation::max);
     // Only owners in the affiliation list count here. Service administrators have an owner's rights, but are not in the
     // list.
     let removes_last_owner = affiliations.listed(user) == Affiliation::Owner
         && value < Affiliation::Owner
         && affiliations.count_owners() < 2;
-    if actor.user == *user {
+    if actor.user == *user || others.contains(&actor.user) {
         if value == Affiliation::Outcast {
             return Err((ErrorType::Cancel, Condition::Conflict, "you cannot ban yourself"));
         }
@@ -91,7 +94,7 @@ pub(crate) fn set(
     actor: Option<&Nick>,
     managed: bool,
 ) {
-    let before: Vec<(Nick, Affiliation)> = affected_occupants(&room.occupants, user)
+    let before: Vec<(Nick, Affiliation)> = affected_occupants(&room.info, &room.occupants, user)
         .filter(|occupant| occupant.is_local())
         .map(|occupant| (occupant.nick.clone(), room.affiliation(&occupant.bare())))
         .collect();
@@ -134,7 +137,7 @@ pub(crate) fn set(
         register::release_nicks_of_domain(&mut room.affiliations, &mut room.outbox, user);
     }
     let actor: Option<Box<str>> = actor.map(|nick| Box::from(&**nick));
-    let remote_nicks: Vec<Nick> = affected_occupants(&room.occupants, user)
+    let remote_nicks: Vec<Nick> = affected_occupants(&room.info, &room.occupants, user)
         .filter(|occupant| !occupant.is_local())
         .map(|occupant| occupant.nick.clone())
         .collect();
@@ -146,6 +149,9 @@ pub(crate) fn set(
     }
     update_occupants(room, before, reason, actor.as_deref());
     oversight::note_presence(room, user);
+    if value == Affiliation::Outcast && !managed {
+        room.federation().sender().removal().announce_ban(user, reason);
+    }
 }
 
 /// The local occupants whom `site` appoints or dismisses as service administrators, with their present affiliations.
@@ -211,17 +217,22 @@ pub(super) fn set_by_admin(
 }
 
 /// The occupants to whom an entry may apply, in join order.
-fn affected_occupants<'a>(occupants: &'a Occupants, entry: &BareJid) -> std::vec::IntoIter<&'a Occupant> {
+fn affected_occupants<'a>(
+    info: &RoomInfo,
+    occupants: &'a Occupants,
+    entry: &BareJid,
+) -> std::vec::IntoIter<&'a Occupant> {
     let mut affected: Vec<_> = if is_domain_entry(entry) {
         occupants.iter().filter(|occupant| entry_applies_to(entry, &occupant.bare())).collect()
     } else {
-        occupants.of_account(entry).collect()
+        let others = info.policy().other_accounts_of(entry);
+        [entry].into_iter().chain(&others).flat_map(|account| occupants.of_account(account)).collect()
     };
     affected.sort_by_key(|occupant| occupant.first_join_seq);
     affected.into_iter()
 }
 
-pub(super) fn is_domain_entry(entry: &BareJid) -> bool {
+pub(crate) fn is_domain_entry(entry: &BareJid) -> bool {
     entry.node().is_none_or(|node| node.as_str() == "*")
 }
 

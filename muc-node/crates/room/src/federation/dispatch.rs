@@ -5,7 +5,7 @@ mod events;
 
 use jid::{BareJid, Jid};
 use warren_federation::wire::{is_ack_only, is_join};
-use warren_federation::{Announcement, Control, Event, Fmuc, JoinRefusal, Version, received_bytes};
+use warren_federation::{Announcement, BanSignal, Control, Event, Fmuc, JoinRefusal, Version, received_bytes};
 use warren_model::PeeringState;
 use warren_xmpp::{Kind, PresenceType, Stanza};
 
@@ -217,7 +217,11 @@ impl<'a> Federation<'a> {
             let Some(signal) = fmuc.ban.as_ref().filter(|_| fmuc.from.is_none()) else {
                 return fmuc.from.is_none() && !fmuc.peering;
             };
-            self.room.sender().removal().handle_ban_signal(peer, signal);
+            if let BanSignal::Imposed(user, reason) = signal {
+                self.room.removal().handle_imposed_ban(peer, user, reason.as_deref());
+            } else {
+                self.room.sender().removal().handle_ban_signal(peer, signal);
+            }
             return true;
         };
         match control {

@@ -6,8 +6,10 @@
 //!
 //! - `moderation`: kicks, bans and message moderation across sites
 //! - `remote_bans`: the remembered bans of other sites
+//! - `equal_bans`: the ban of a person on all equal sites
 //! - `erasures`: the erasure of a user on the other sites
 
+mod equal_bans;
 mod erasures;
 mod moderation;
 mod remote_bans;

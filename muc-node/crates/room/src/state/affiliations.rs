@@ -118,10 +118,14 @@ impl Affiliations {
         self.listed_unless_banned(user, info)
     }
 
-    /// Like [`Self::listed`], but a user who is banned from the whole service is an outcast. Use this method for users
-    /// who joined on another site, because this site cannot verify that they are its administrators.
+    /// Like [`Self::listed`], but a user who is banned from the whole service, or under the name of an equal site,
+    /// is an outcast. Use this method for users who joined on another site, because this site cannot verify that they are its administrators.
     pub(crate) fn listed_unless_banned(&self, user: &BareJid, info: &RoomInfo) -> Affiliation {
-        if info.site().bans.covering(user).is_some() {
+        let is_banned = |account: &BareJid| {
+            info.site().bans.get(account).is_some()
+                || self.get(account).is_some_and(|row| row.value == Affiliation::Outcast)
+        };
+        if info.site().bans.covering(user).is_some() || info.policy().other_accounts_of(user).iter().any(is_banned) {
             return Affiliation::Outcast;
         }
         // A ban of a domain covers its guests, but its membership does not.

@@ -11,6 +11,7 @@ mod attachments;
 mod authors;
 mod chain;
 mod declared_presence;
+mod equal_bans;
 mod erase;
 mod fleet_notices;
 mod foreign_ids;

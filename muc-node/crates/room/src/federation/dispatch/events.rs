@@ -22,6 +22,7 @@ impl Federation<'_> {
         self.room.joins().renegotiate_extensions(old);
         self.room.sequence().review_held_messages();
         self.room.sender().removal().report_lifted_service_bans(old);
+        self.room.removal().extend_service_bans(old);
         if old.bans != self.room.info.site().bans || old.peers != self.room.info.site().peers {
             self.room.federation.listings.invalidate();
         } else if old.people != self.room.info.site().people {

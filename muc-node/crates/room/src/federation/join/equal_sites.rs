@@ -46,6 +46,9 @@ impl Joins<'_> {
         for peer in &connected {
             self.announce_relayed_sites(peer, &connected);
         }
+        let relayed = self.room.federation.relayed_rooms(self.policy()).map(|(room, _)| room.clone());
+        let tree = relayed.chain(connected).collect();
+        self.room.sender().removal().announce_bans(tree);
     }
 
     fn equal_peers(&self, filter: impl Fn(&Peering) -> bool) -> Vec<BareJid> {

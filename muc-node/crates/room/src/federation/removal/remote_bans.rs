@@ -5,7 +5,7 @@
 //! stanza can be lost, so each refused join also asks the peer with `<ban type='query'/>`. Other peers never report the
 //! end of a ban, so their bans expire.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
@@ -16,10 +16,12 @@ use warren_model::{Affiliation, Now, RecordRow, RemoteKick, UnixMs};
 use super::RemovalSender;
 use crate::feature::affiliation::entry_applies_to;
 use crate::federation::Topology;
+use crate::io::Effect;
 use crate::state::Outbox;
 
-/// The maximum number of remembered bans. The oldest one is forgotten first, and learned again at the user's next join.
-const MAX_BANS: usize = 1000;
+/// The maximum number of remembered bans, which is more than a Warren room's affiliation list can hold. The room reports
+/// a further one, and learns it again at the user's next join.
+const MAX_BANS: usize = 1 << 16;
 const MAX_REASON_CHARS: usize = 200;
 /// How long a ban is remembered if the peer will not report its end.
 const UNTRACKED_BAN_TTL: Duration = Duration::from_hours(1);
@@ -42,29 +44,36 @@ impl Record for RemoteBan {
     const KIND: &str = "ban";
 }
 
-/// The remembered bans, keyed by user.
+pub(super) fn shortened(reason: &str) -> String {
+    reason.chars().take(MAX_REASON_CHARS).collect()
+}
+
 #[derive(Debug, Default)]
-pub(in crate::federation) struct RemoteBans(BTreeMap<BareJid, RemoteBan>);
+pub(in crate::federation) struct RemoteBans {
+    by_user: BTreeMap<BareJid, RemoteBan>,
+    /// The rooms of equal sites that have been told this room's own bans since they last joined its tree.
+    pub(super) informed_rooms: BTreeSet<BareJid>,
+}
 
 impl RemoteBans {
     pub(in crate::federation) fn restore(rows: &[RecordRow]) -> Self {
-        Self(RemoteBan::restore(rows).collect())
+        Self { by_user: RemoteBan::restore(rows).collect(), ..Self::default() }
     }
 
     fn insert(&mut self, user: BareJid, ban: RemoteBan, outbox: &mut Outbox) {
-        ban.save(&user, outbox);
-        self.0.insert(user, ban);
-        if self.0.len() > MAX_BANS
-            && let Some(oldest) = self.0.iter().min_by_key(|(_, ban)| ban.at).map(|(user, _)| user.clone())
-        {
-            self.0.remove(&oldest);
-            RemoteBan::delete(&oldest, outbox);
+        if self.by_user.len() >= MAX_BANS {
+            self.remove_if(|_, old| !old.tracked && old.at.plus(UNTRACKED_BAN_TTL) <= ban.at, outbox);
         }
+        if self.by_user.len() >= MAX_BANS && !self.by_user.contains_key(&user) {
+            return outbox.push(Effect::LimitExceeded("remoteBans"));
+        }
+        ban.save(&user, outbox);
+        self.by_user.insert(user, ban);
     }
 
     /// Forgets the matching bans, and returns their users.
     fn remove_if(&mut self, matches: impl Fn(&BareJid, &RemoteBan) -> bool, outbox: &mut Outbox) -> Vec<BareJid> {
-        let users: Vec<_> = self.0.extract_if(.., |user, ban| matches(user, ban)).map(|(user, _)| user).collect();
+        let users: Vec<_> = self.by_user.extract_if(.., |user, ban| matches(user, ban)).map(|(user, _)| user).collect();
         for user in &users {
             RemoteBan::delete(user, outbox);
         }
@@ -78,10 +87,13 @@ impl RemoteBans {
 }
 
 impl<'a> Topology<'a> {
-    /// The remembered ban of `user`, if it still applies under the current configuration.
+    /// The remembered ban of `user` or of that person's account on an equal site, if it still applies under the current configuration.
     fn remote_ban(self, user: &BareJid, now: Now) -> Option<&'a RemoteBan> {
         let policy = self.policy();
-        self.state.remote_bans.0.get(user).filter(|ban| {
+        let others = policy.other_accounts_of(user);
+        let mut bans =
+            [user].into_iter().chain(&others).filter_map(|account| self.state.remote_bans.by_user.get(account));
+        bans.find(|ban| {
             (ban.tracked || self.info.site().expiry_time(now.wall) < ban.at.plus(UNTRACKED_BAN_TTL))
                 && self.info.remote_policy(&ban.peer).kick == RemoteKick::Honour
                 && policy.is_allowed_peer(&ban.peer)
@@ -98,7 +110,7 @@ impl<'a> Topology<'a> {
 impl RemovalSender<'_> {
     /// Remembers that `peer` has banned `user`.
     pub(super) fn remember_ban(&mut self, peer: &BareJid, user: &Jid, reason: Option<&str>, tracked: bool) {
-        let reason = reason.map(|reason| reason.chars().take(MAX_REASON_CHARS).collect());
+        let reason = reason.map(shortened);
         let ban = RemoteBan { peer: peer.clone(), reason, at: self.now.wall, tracked, next_query_at: Duration::ZERO };
         self.room.federation.remote_bans.insert(user.to_bare(), ban, self.room.outbox);
     }
@@ -115,11 +127,13 @@ impl RemovalSender<'_> {
 
     fn query_ban(&mut self, user: &BareJid) {
         let now = self.now.mono;
-        let Some(ban) = self.room.federation.remote_bans.0.get_mut(user) else { return };
-        if ban.tracked && ban.next_query_at <= now {
-            ban.next_query_at = now + QUERY_INTERVAL;
-            let peer = ban.peer.clone();
-            self.send_ban_signal(&peer, &BanSignal::Query(user.clone()));
+        for account in self.policy().other_accounts_of(user).into_iter().chain([user.clone()]) {
+            let Some(ban) = self.room.federation.remote_bans.by_user.get_mut(&account) else { continue };
+            if ban.tracked && ban.next_query_at <= now {
+                ban.next_query_at = now + QUERY_INTERVAL;
+                let peer = ban.peer.clone();
+                self.send_ban_signal(&peer, &BanSignal::Query(account));
+            }
         }
     }
 
@@ -135,7 +149,7 @@ impl RemovalSender<'_> {
     /// Handles a `<ban/>` element in a control stanza.
     pub(in crate::federation) fn handle_ban_signal(&mut self, peer: &BareJid, signal: &BanSignal) {
         match signal {
-            BanSignal::Tracked => {}
+            BanSignal::Tracked | BanSignal::Imposed(..) => {}
             BanSignal::Query(user) => {
                 let policy = self.policy();
                 let may_ask = (policy.allows_downlink_from(peer) || policy.is_uplink_candidate(peer))
@@ -150,7 +164,10 @@ impl RemovalSender<'_> {
                 }
             }
             BanSignal::Lifted(entry) => {
-                let is_lifted = |user: &BareJid, ban: &RemoteBan| ban.peer == *peer && entry_applies_to(entry, user);
+                let others = self.policy().other_accounts_of(entry);
+                let is_lifted = |user: &BareJid, ban: &RemoteBan| {
+                    ban.peer == *peer && (entry_applies_to(entry, user) || others.contains(user))
+                };
                 for user in self.room.federation.remote_bans.remove_if(is_lifted, self.room.outbox) {
                     self.report_lifted_ban(&user, Some(peer));
                 }
@@ -163,9 +180,12 @@ impl RemovalSender<'_> {
     ///
     /// A remembered ban of the user ends too. That lets an admin override a site that is no longer reachable.
     pub(crate) fn on_ban_lifted(&mut self, entry: &BareJid, was_banned: bool) {
-        let was_remembered = self.room.federation.remote_bans.0.remove(entry).is_some();
-        if was_remembered {
-            RemoteBan::delete(entry, self.room.outbox);
+        let mut was_remembered = false;
+        for account in self.policy().other_accounts_of(entry).iter().chain([entry]) {
+            if self.room.federation.remote_bans.by_user.remove(account).is_some() {
+                RemoteBan::delete(account, self.room.outbox);
+                was_remembered = true;
+            }
         }
         if was_banned || was_remembered {
             self.report_lifted_ban(entry, None);
@@ -196,12 +216,14 @@ impl RemovalSender<'_> {
                 && self.policy().is_allowed_peer(peer)
                 && self.policy().may_vouch_in(peer, entry.domain().as_str())
         };
-        for peer in self.room.federation.peers().filter(is_concerned).cloned().collect::<Vec<_>>() {
+        let informed = self.room.federation.remote_bans.informed_rooms.iter().filter(|room| Some(*room) != except);
+        for peer in self.room.federation.peers().filter(is_concerned).chain(informed).cloned().collect::<BTreeSet<_>>()
+        {
             self.send_ban_signal(&peer, &BanSignal::Lifted(entry.clone()));
         }
     }
 
-    fn send_ban_signal(&mut self, peer: &BareJid, signal: &BanSignal) {
+    pub(super) fn send_ban_signal(&mut self, peer: &BareJid, signal: &BanSignal) {
         self.room.send_control(peer, wire::control_element().child(signal.to_element()));
     }
 }
@@ -211,16 +233,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn oldest_ban_is_forgotten_at_the_limit() {
+    fn ban_beyond_the_limit_is_reported_and_displaces_none() {
         let peer = BareJid::new("rabbithole@rooms.wonderland.lit").unwrap();
         let user = |n: usize| BareJid::new(&format!("u{n}@denmark.lit")).unwrap();
-        let (mut bans, mut outbox) = (RemoteBans::default(), Outbox::new(peer.clone(), Now::default()));
-        for n in (0..=MAX_BANS).rev() {
-            let at = UnixMs((MAX_BANS - n) as u64);
-            let ban = RemoteBan { peer: peer.clone(), reason: None, at, tracked: true, next_query_at: Duration::ZERO };
-            bans.insert(user(n), ban, &mut outbox);
-        }
-        assert_eq!(bans.0.len(), MAX_BANS);
-        assert!(bans.0.contains_key(&user(0)) && !bans.0.contains_key(&user(MAX_BANS)));
+        let ban =
+            RemoteBan { peer: peer.clone(), reason: None, at: UnixMs(0), tracked: true, next_query_at: Duration::ZERO };
+        let by_user = (0..MAX_BANS).map(|n| (user(n), ban.clone())).collect();
+        let mut bans = RemoteBans { by_user, ..RemoteBans::default() };
+        let mut outbox = Outbox::new(peer, Now::default());
+        let mut effects = Vec::new();
+        outbox.begin(Now::default(), &mut effects);
+        bans.insert(user(MAX_BANS), ban, &mut outbox);
+        outbox.finish(&mut effects);
+        assert!(matches!(effects[..], [Effect::LimitExceeded("remoteBans")]));
+        assert!((0..MAX_BANS).all(|n| bans.by_user.contains_key(&user(n))));
     }
 }
