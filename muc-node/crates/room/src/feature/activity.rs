@@ -29,9 +29,12 @@ pub(crate) fn absent_notifiable_users(
 }
 
 /// Whether a user may get the room's messages without being an occupant. A service administrator's rank does not count
-/// in a private room, because a notification leaves no notice there.
+/// in a private room, because a notification leaves no notice there. A member needs no password, which an invitation
+/// discloses anyway.
 pub(crate) fn may_read_while_absent(view: RoomView<'_>, user: &BareJid) -> bool {
-    archive::may_read(view, user).is_ok() && !oversight::is_overseer(view, user)
+    let is_member_with_password =
+        view.info.config().password.is_some() && view.affiliation(user) >= Affiliation::Member;
+    (is_member_with_password || archive::may_read(view, user).is_ok()) && !oversight::is_overseer(view, user)
 }
 
 /// The activity field for disco#info, or `None` if the room is not public, open and persistent.

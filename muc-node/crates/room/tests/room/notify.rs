@@ -170,3 +170,12 @@ fn delayed_peer_message_notifies_at_once_only_if_recent_and_new() {
         [1, 0, 1, 0, 0]
     );
 }
+
+#[test]
+fn room_with_a_password_notifies_its_absent_members() {
+    let mut harness = room_with_absent_users(2, "everything");
+    let affiliations = [("u0@users.lit".parse().unwrap(), warren_model::Affiliation::Member)].into();
+    harness.declare(RoomConfig { affiliations, password: Some("sesame".into()), ..RoomConfig::default() });
+    let effects = harness.send_message(ALICE, "<body>news</body>");
+    assert!(matches!(notifications(&effects)[..], [only] if only.contains("u0@users.lit")));
+}

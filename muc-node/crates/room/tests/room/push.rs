@@ -193,7 +193,7 @@ fn access_and_blocks_apply() {
     block(&mut room, "mia", "ops@rooms.lit/Alice");
     assert_eq!(pushed(&write(&mut room, ALICE, "@bob @lisa @mia", "")), "lisa: @bob @lisa @mia");
     room.declare(RoomConfig { password: Some("sesame".into()), ..config() });
-    assert_eq!(pushed(&post(&mut room, "siren", "fire", true)), "alice bob: fire");
+    assert_eq!(pushed(&post(&mut room, "siren", "fire", true)), "alice bob mia: fire");
     room.declare(RoomConfig { members_only: true, ..config() });
     assert_eq!(pushed(&post(&mut room, "siren", "flood", true)), "alice mia: flood");
 }
