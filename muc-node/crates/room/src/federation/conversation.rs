@@ -101,6 +101,9 @@ pub struct CopyState {
     is_recovered: bool,
     /// The ids of the latest refused messages, which a new neighbour sends again.
     refused_ids: VecDeque<Box<str>>,
+    /// The time of the newest refused message, once ids have left `refused_ids`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refused_through: Option<UnixMs>,
 }
 
 impl Record for CopyState {

@@ -9,14 +9,14 @@ use warren_federation::{Fmuc, wire};
 use warren_model::{LogKind, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, IqType, Kind, Stanza, StanzaWriter, ns};
 
-use super::Conversation;
+use super::{Conversation, CopyState};
 use crate::feature::blocking::blocks;
 use crate::feature::conversation::bare_retraction;
 use crate::feature::{is_transient_message, sanitize_message, subject_only};
 
 /// The limit on the waiting stanzas. Dropping further ones causes a resync.
 const MAX_WAITING_BYTES: usize = 1 << 20;
-/// The number of refused messages that stay refused if a new neighbour sends them again.
+/// The number of refused messages that a copy remembers by id. A time stands for the earlier ones.
 const MAX_REFUSED_IDS: usize = 256;
 const MAX_ID_BYTES: usize = 128;
 pub(super) const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -99,8 +99,33 @@ pub(super) struct Gate {
     questions: u64,
     /// Set while the room handles the stanzas that have waited.
     verdict: Option<Verdict>,
-    /// The id of the released message that the room is handling.
-    current_id: Option<Box<str>>,
+    /// The released message that the room is handling.
+    current: Released,
+}
+
+/// What identifies a message if a new neighbour sends it again.
+#[derive(Clone, Debug, Default)]
+struct Released {
+    id: Option<Box<str>>,
+    /// By the author's clock. `None` for an early copy, because older messages are still to come.
+    sent_at: Option<UnixMs>,
+    is_delayed: bool,
+}
+
+impl CopyState {
+    /// The other member's messages arrive in order, so each one up to a refused one was logged or refused.
+    fn has_refused(&self, message: &Released) -> bool {
+        message.id.as_ref().is_some_and(|id| self.refused_ids.contains(id))
+            || message.is_delayed && message.sent_at.is_some_and(|at| Some(at) <= self.refused_through)
+    }
+
+    fn record_refusal(&mut self, message: Released) {
+        self.refused_ids.extend(message.id);
+        if self.refused_ids.len() > MAX_REFUSED_IDS {
+            self.refused_ids.pop_front();
+            self.refused_through = self.refused_through.max(message.sent_at);
+        }
+    }
 }
 
 impl Gate {
@@ -197,13 +222,18 @@ impl Conversation<'_> {
                 self.room.federation.conversation.as_mut().zip(stanza.head.from.as_ref())
             {
                 let id = wire::stanza_id(&stanza.content, &from.to_bare()).map(|(_, id)| id);
-                conversation.gate.current_id = id.filter(|id| id.len() <= MAX_ID_BYTES);
+                let sent_at = Fmuc::read(&stanza.content).filter(|fmuc| fmuc.early.is_none()).and_then(|fmuc| fmuc.t);
+                conversation.gate.current = Released {
+                    id: id.filter(|id| id.len() <= MAX_ID_BYTES),
+                    sent_at: sent_at.filter(|at| warren_federation::is_plausible_timestamp(self.now, *at)),
+                    is_delayed: wire::delay_stamp(&stanza.content).is_some(),
+                };
             }
             self.room.handle_stanza(stanza);
         }
         if let Some(conversation) = &mut self.room.federation.conversation {
             conversation.gate.verdict = None;
-            conversation.gate.current_id = None;
+            conversation.gate.current = Released::default();
         }
     }
 
@@ -220,8 +250,8 @@ impl Conversation<'_> {
             return None;
         }
         let Some(side) = conversation.state.local_side() else { return Some(content) };
-        let id = conversation.gate.current_id.clone();
-        if id.as_ref().is_some_and(|id| conversation.state.refused_ids.contains(id)) {
+        let message = conversation.gate.current.clone();
+        if conversation.state.has_refused(&message) {
             return None;
         }
         // The account has checked only the sender's bare JID.
@@ -233,11 +263,23 @@ impl Conversation<'_> {
         if retraction.is_none() {
             let state = &mut self.room.federation.conversation.as_mut()?.state;
             state.sides[side].refused += 1;
-            state.refused_ids.extend(id);
-            if state.refused_ids.len() > MAX_REFUSED_IDS {
-                state.refused_ids.pop_front();
-            }
+            state.record_refusal(message);
         }
         retraction
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_refused_message_stays_refused_when_it_is_sent_again() {
+        let message = |n: u64| Released { id: Some(n.to_string().into()), sent_at: Some(UnixMs(n)), is_delayed: true };
+        let mut state = CopyState::default();
+        (1..=1000).for_each(|n| state.record_refusal(message(n)));
+        assert_eq!(state.refused_ids.len(), MAX_REFUSED_IDS);
+        assert!((1..=1000).all(|n| state.has_refused(&message(n))));
+        assert!(!state.has_refused(&message(1001)));
     }
 }
