@@ -118,6 +118,8 @@ function removalCause(presence: Element, codes: string[]) {
   if (destroy) return new Failure("gone", reason);
   if (codes.includes(STATUS.banned)) return new Failure("banned", reason);
   if (codes.includes(STATUS.kicked) && !codes.includes(STATUS.error)) return new Failure("kicked", reason);
+  const hasActor = details?.getChild("item")?.getChild("actor");
+  if (codes.includes(STATUS.membershipEnded) && hasActor) return new Failure("kicked", reason);
   // In every other case the client rejoins. If the user has lost access, the refusal says why.
   return Failure.offline();
 }

@@ -13,6 +13,9 @@ const search = async (room: Room, text: string) => (await room.members.list(text
 export const findOccupant = async (room: Room, account: string) =>
   (await search(room, localpart(account))).find(({ jid, role }) => role && jid === account);
 
+/** Whether removing a person means ending the membership. Unlike a kick, that reaches the site that has the list. */
+export const endsMembership = (room: Room, jid: string) => Boolean(room.info?.membersOnly && room.isAdmin && jid);
+
 /** The result has an address, an occupant or both. `text` is the input after the name. */
 export async function findTarget(room: Room, input: string) {
   const names = possibleNames(input);

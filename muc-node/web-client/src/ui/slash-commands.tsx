@@ -2,7 +2,7 @@
 import { navigate } from "../browser/route";
 import { addressOf, invitePerson } from "../state/people";
 import type { Room } from "../state/room";
-import { findOccupant, findTarget } from "../state/target";
+import { endsMembership, findOccupant, findTarget } from "../state/target";
 import { t } from "../text/catalogue";
 import { foldAddress } from "../text/words";
 import { setRights, setTopic } from "../xmpp/administration";
@@ -43,6 +43,11 @@ const setAffiliation =
     if (!jid) throw new Error(t.addressHidden(name));
     return setRights(client.link, room.jid, { jid, affiliation }, text);
   };
+
+async function kick(call: Call) {
+  const { jid } = await findTarget(call.room, call.rest);
+  return (endsMembership(call.room, jid) ? setAffiliation("none") : setRole("none"))(call);
+}
 
 async function invite({ client, showDialog, room, rest }: Call) {
   if (!rest) return showDialog(<Invite room={room} />);
@@ -88,7 +93,7 @@ const COMMANDS = new Map<string, (call: Call) => unknown>([
   ["help", help],
   ["invite", invite],
   ["join", join],
-  ["kick", setRole("none")],
+  ["kick", kick],
   ["leave", leave],
   ["me", help],
   ["member", setAffiliation("member")],

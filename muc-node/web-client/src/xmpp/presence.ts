@@ -10,6 +10,7 @@ export const STATUS = {
   banned: "301",
   renamed: "303",
   kicked: "307",
+  membershipEnded: "321",
   shutdown: "332",
   error: "333",
 };

@@ -82,6 +82,10 @@ stories! {
         all_mentions_everyone,
         preferences_name_the_cause,
     }
+    removal {
+        removed_from_a_private_room_stay_out,
+        removal_that_cannot_last_says_why,
+    }
     rooms {
         user_without_bookmarks_sees_the_rooms,
         announcement_appears_as_a_notice,

@@ -1,6 +1,7 @@
 // A person's card, and a moderator's actions on the person.
 import { canConverse, isRemote, labelOf } from "../../state/people";
 import type { Room } from "../../state/room";
+import { endsMembership } from "../../state/target";
 import { t } from "../../text/catalogue";
 import { setRights } from "../../xmpp/administration";
 import type { Occupant } from "../../xmpp/presence";
@@ -40,6 +41,7 @@ export function Person({ room, person: given }: Props) {
         <Input label={t.reason} name="reason" />
       </FormDialog>,
     );
+  const removal = endsMembership(room, jid) ? { affiliation: "none" } : person.role && { role: "none" };
   const write = () => run(() => writePrivately(client, room, person).then(() => showDialog()));
   const converse = () => run(() => openConversation(client, jid).then(() => showDialog()));
   const isStored = canConverse(client.account, jid);
@@ -72,9 +74,7 @@ export function Person({ room, person: given }: Props) {
       <Problem error={error} />
       {isOther && room.isModerator && (
         <div class="buttons">
-          {person.role && (
-            <button onClick={() => expel(t.kickPerson(labelOf(shown)), t.kick, { role: "none" })}>{t.kick}</button>
-          )}
+          {removal && <button onClick={() => expel(t.kickPerson(labelOf(shown)), t.kick, removal)}>{t.kick}</button>}
           {room.isAdmin && jid && (
             <button onClick={() => expel(t.banPerson(labelOf(shown)), t.ban, { affiliation: "outcast" })}>
               {t.ban}
