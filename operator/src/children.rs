@@ -18,7 +18,7 @@ use crate::engine::Context;
 use crate::removal::is_declared;
 use crate::stores::{Cache, Stores};
 use crate::workload::{Child, optional_service_names};
-use crate::{NAME, certificates, protocol_change};
+use crate::{NAME, certificates, protocol_change, trial};
 
 /// How often a MucService checks whether it is its turn to upgrade its pods to a new Warren release. Services upgrade
 /// one at a time.
@@ -59,7 +59,13 @@ pub async fn sync_children(ctx: &Context, item: &Item, children: &[Child]) -> Ch
             "Service" => sync_child::<Service>(ctx, item, child).await,
             "PodDisruptionBudget" => sync_child::<PodDisruptionBudget>(ctx, item, child).await,
             "NetworkPolicy" => sync_child::<NetworkPolicy>(ctx, item, child).await,
-            _ => sync_child::<Deployment>(ctx, item, &*protocol_change::with_strategy(ctx, item, child).await).await,
+            _ => {
+                let interim = match trial::pending(ctx, item, child) {
+                    None => protocol_change::pending(ctx, item, child).await,
+                    trial => trial,
+                };
+                sync_child::<Deployment>(ctx, item, interim.as_ref().unwrap_or(child)).await
+            }
         };
         let name = format!("{} {}", child.kind, child.name);
         match applied {

@@ -46,6 +46,7 @@ pub mod rollout;
 pub mod secrets;
 mod stored_defaults;
 pub mod stores;
+mod trial;
 mod unapplied;
 pub mod unlisted_peers;
 pub mod validate;

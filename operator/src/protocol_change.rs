@@ -4,7 +4,6 @@
 //! waits, the Deployment has the strategy `Recreate`. Kubernetes then scales the old ReplicaSets to zero, and keeps the
 //! new pod. An image that does not start reports nothing, and therefore stops nothing.
 
-use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -19,16 +18,14 @@ use crate::engine::Context;
 use crate::pods::readiness;
 use crate::workload::Child;
 
-/// Returns the Deployment to apply for the service `item`, whose spec asks for `deployment`.
-pub async fn with_strategy<'a>(ctx: &Context, item: &Item, deployment: &'a Child) -> Cow<'a, Child> {
-    match unready_new_pod(ctx, item, deployment) {
-        Some(address) if readiness::awaits_other_protocol(address).await => {
-            let mut deployment = deployment.clone();
-            deployment.body["spec"]["strategy"] = json!({"type": "Recreate"});
-            Cow::Owned(deployment)
-        }
-        _ => Cow::Borrowed(deployment),
+/// Returns the Deployment to apply instead of `deployment`, while a new pod waits for the old ones.
+pub async fn pending(ctx: &Context, item: &Item, deployment: &Child) -> Option<Child> {
+    if !readiness::awaits_other_protocol(unready_new_pod(ctx, item, deployment)?).await {
+        return None;
     }
+    let mut deployment = deployment.clone();
+    deployment.body["spec"]["strategy"] = json!({"type": "Recreate"});
+    Some(deployment)
 }
 
 /// Returns the admin address of a running but unready pod that has the template of `deployment`. A pod of any other

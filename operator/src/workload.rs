@@ -25,7 +25,9 @@ pub const MESH_PORT: u16 = 9182;
 const SERVER_PORT: u16 = 5269;
 /// Port of the admin listener, which serves the health probes and the metrics.
 pub const ADMIN_PORT: u16 = 9180;
-/// Mount path of the volume with the SQLite file.
+/// Name of the volume with the SQLite file.
+pub const DATA_VOLUME: &str = "data";
+/// Mount path of that volume.
 const DATA: &str = "/var/lib/warren";
 /// The pods' termination grace period. A graceful shutdown normally takes a few seconds. If neither the XMPP server nor
 /// the database responds, it takes 44 s, so Kubernetes kills the pod first. That is safe, because everything that a
@@ -251,6 +253,11 @@ fn certificate_secret(service: &MucService) -> Child {
     Child { kind: "Secret", name, body }
 }
 
+/// The strategy that stops an old pod only after a new one is ready.
+pub fn rolling_update() -> Value {
+    json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}})
+}
+
 /// Builds the Deployment.
 ///
 /// Any change to the pod template restarts the pods, and `spec.image` may pin an image of an earlier release. A new
@@ -287,9 +294,9 @@ fn deployment(service: &MucService, store: &StoreSpec, defaults: &PodDefaults, h
     }
     // During a rolling update, rooms move from old pods to new ones, one pod at a time. With SQLite, the strategy is
     // `Recreate` instead, because only one process may open the database file.
-    let mut strategy = json!({"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}});
+    let mut strategy = rolling_update();
     if let Some(sqlite) = &store.sqlite {
-        volumes.mount_claim("data", &sqlite.claim_name, DATA);
+        volumes.mount_claim(DATA_VOLUME, &sqlite.claim_name, DATA);
         env.push(json!({"name": "WARREN_STORE", "value": format!("sqlite:{DATA}/rooms.db")}));
         strategy = json!({"type": "Recreate"});
     }
