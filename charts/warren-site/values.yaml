@@ -27,7 +27,7 @@ pairing:
   # entry in `peers` implies it. Without a certificate, only service.networking.serviceType exposes port 5269, which a hub needs.
   enabled: false
 # Sites that trust each other fully, and share each room that sets federation.equalSites (docs/incident-room.md). They need
-# clients.enabled=true,server.enabled=false. The Service for port 5269 is a LoadBalancer, unless serviceType is NodePort or
+# direct clients. The Service for port 5269 is a LoadBalancer, unless serviceType is NodePort or
 # service.networking.serviceType is set.
 equalSites:
   # The name of this site in `sites`. Its entry supplies `domain` and clients.publicUrl, so no other value differs between the sites.
@@ -136,8 +136,8 @@ backup:
 # Users connect to the nodes directly, with a browser or an XMPP client. Further fields of the MucService's `spec.clients`, such as guests,
 # adminGroup, proxy, limits and networking, go under service.clients.
 clients:
-  # Requires server.enabled=false.
-  enabled: false
+  # Default: true, unless the values set server.enabled or service.transport.component.
+  enabled: null
   # The local accounts that the chart manages. Removing a name disconnects that user. The passwords are stored in a Secret;
   # `helm get notes` shows how to read it. Default: alice and bob, or none with `oidc` or service.clients.accountsSecretRef.
   users: null
@@ -161,10 +161,10 @@ clients:
     # The Gateway's HTTPS listener, such as [{name: public, namespace: gateways, sectionName: https}].
     parentRefs: []
 
-# A single-pod Prosody server with user accounts and a web client. If it is disabled, users connect directly (`clients`) or need accounts
-# on other XMPP servers.
+# A single-pod Prosody server with user accounts, instead of `clients`. Without either, users need accounts on other XMPP servers.
 server:
-  enabled: true
+  # Default: false. A release that has this server must state the value, so that no upgrade removes it by accident.
+  enabled: null
   # The accounts that the chart manages. Removing a name deletes that account and its data. The passwords are stored in a Secret;
   # `helm get notes` shows how to read it.
   users: [alice, bob]
@@ -175,8 +175,8 @@ server:
   # The room domains of peers in S2S mode. The server closes its stream to such a domain after 12 s without a response, so that a
   # lost machine there interrupts federation only briefly. Do not list peers behind slow links.
   watchDomains: []
-  # The URL from which browsers load Converse.js 12 or 13. Version 14 and later are ES modules, which the chart's page cannot load.
-  webClient: https://cdn.conversejs.org/12.0.0/dist
+  # The URL of your own copy of the directory `dist` of Converse.js 12 or 13. Default: the server has no web client.
+  webClient: ""
 
 # The settings of each volume of the database and of the XMPP server.
 storage:

@@ -105,7 +105,7 @@ standalone:
     size: 1Gi
     # Default: the cluster's default storage class.
     className: ""
-  # An optional Prosody server with user accounts and a web client. If it is enabled, the rooms are served at rooms.DOMAIN, and the
+  # An optional Prosody server with user accounts. If it is enabled, the rooms are served at rooms.DOMAIN, and the
   # domains and the transport in `service` are ignored.
   server:
     enabled: false
@@ -125,8 +125,8 @@ standalone:
     # With LoadBalancer: its implementation, and the networks that may connect.
     loadBalancerClass: ""
     loadBalancerSourceRanges: []
-    # The URL from which browsers load Converse.js 12 or 13. Version 14 and later are ES modules, which the chart's page cannot load.
-    webClient: https://cdn.conversejs.org/12.0.0/dist
+    # The URL of your own copy of the directory `dist` of Converse.js 12 or 13. Default: the server has no web client.
+    webClient: ""
 
 # These two apply to the XMPP server of a standalone node.
 secrets:

@@ -1,14 +1,23 @@
 {{- /* Templates for a site whose nodes serve the users themselves. After `helm upgrade --reuse-values` from a release that predates
 them, the `clients` values are absent, so every default is repeated here. */}}
 
-{{- /* The settings for direct clients, or nothing without clients.enabled. `name` is the name of both the generated Secret and the
+{{- /* Whether the nodes serve direct clients. Without clients.enabled, they do unless the values choose an XMPP server. */}}
+{{- define "site.hasClients" -}}
+{{- $enabled := (.Values.clients).enabled }}
+{{- if kindIs "invalid" $enabled }}
+{{- $enabled = and (kindIs "invalid" .Values.server.enabled) (not (.Values.service.transport).component) }}
+{{- end }}
+{{- if $enabled }}true{{ end }}
+{{- end }}
+
+{{- /* The settings for direct clients, or nothing if there are none. `name` is the name of both the generated Secret and the
 operator's Service. `host` is the host of `publicUrl`, if that is a DNS name. */}}
 {{- define "site.clients" }}
 {{- $values := .Values.clients | default dict }}
 {{- $equalSite := include "site.equalSite" . | fromYaml }}
 {{- $own := .Values.service.clients | default dict }}
 {{- $routes := dict "ingress" ($values.ingress | default dict) "httpRoute" ($values.httpRoute | default dict) }}
-{{- if $values.enabled }}
+{{- if include "site.hasClients" . }}
 {{- if .Values.server.enabled }}
 {{- fail "clients.enabled: the nodes and the chart's XMPP server cannot both serve the domain. Set server.enabled=false too. The server's accounts are not migrated (docs/install.md#replacing-prosody)" }}
 {{- end }}
@@ -63,7 +72,7 @@ operator's Service. `host` is the host of `publicUrl`, if that is a DNS name. */
 {{- if $clients.users }}
 {{- $_ := set $spec "accountsSecretRef" (dict "name" $clients.name "key" "accounts") }}
 {{- end }}
-{{- with .Values.clients.oidc }}
+{{- with (.Values.clients).oidc }}
 {{- $_ := set $spec "oidc" (merge (deepCopy .) (dict "tokenKeySecretRef" (dict "name" $clients.name "key" "token-key"))) }}
 {{- end }}
 {{- merge (deepCopy (.Values.service.clients | default dict)) $spec | toYaml }}

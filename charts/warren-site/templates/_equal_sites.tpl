@@ -41,7 +41,7 @@
 {{- fail (printf "equalSites.site: %q is not in equalSites.sites. Set it to this site's name, one of %s" ($values.site | default "") (keys $sites | sortAlpha | join ", ")) }}
 {{- end }}
 {{- $clients := .Values.clients | default dict }}
-{{- if or .Values.server.enabled (not $clients.enabled) (not (dig "s2s" true $clients)) (.Values.service.transport).component }}
+{{- if or .Values.server.enabled (not (include "site.hasClients" .)) (not (dig "s2s" true $clients)) (.Values.service.transport).component }}
 {{- fail "equalSites: it needs direct clients and S2S mode. Set server.enabled=false,clients.enabled=true, leave clients.s2s at true, and omit service.transport.component" }}
 {{- end }}
 {{- if not (has .Values.domain (list "example.org" $site.domain)) }}

@@ -15,7 +15,7 @@ for the messages, the write-ahead log and deleted rows. */}}
 {{- define "site.files" -}}
 {{- if (.Values.service.files).enabled }}
 {{- $files := deepCopy .Values.service.files }}
-{{- if not (or (.Values.clients).enabled .Values.service.clients) }}
+{{- if not (or (include "site.hasClients" .) .Values.service.clients) }}
 {{- fail "service.files: only a site with direct clients stores files. Set clients.enabled=true,server.enabled=false" }}
 {{- end }}
 {{- if not (or .Values.database.secret .Values.service.store) }}

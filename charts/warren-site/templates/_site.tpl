@@ -35,7 +35,7 @@ pod
 
 {{- define "site.rooms" -}}
 {{- $lobby := dict "title" "Lobby" }}
-{{- if (.Values.clients).enabled }}
+{{- if include "site.hasClients" . }}
 {{- /* The web client opens bookmarked rooms, and a room bookmarks itself for its members. */}}
 {{- $members := list (dict "jid" (include "site.domain" .) "affiliation" "Member") }}
 {{- $lobby = merge $lobby (dict "bookmark" true "affiliations" (dict "entries" $members)) }}

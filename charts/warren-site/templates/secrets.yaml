@@ -6,6 +6,9 @@
 {{- with include "site.clients" . | fromYaml }}
 {{- $_ := set $parts "clients" . }}
 {{- end }}
+{{- if and $parts.clients (kindIs "invalid" .Values.server.enabled) }}
+{{- $_ := set $parts "absentServer" (include "warren.serverName" .) }}
+{{- end }}
 {{- if eq $kind "pod" }}
 {{- $_ := set $parts "database" (include "site.databaseName" .) }}
 {{- end }}

@@ -1,4 +1,6 @@
 {{- /* Routes from a proxy that terminates TLS to the operator's Service for plain HTTP. */}}
+{{- /* Helm renders this file first, so no error that follows from the missing choice hides it. */}}
+{{- include "site.requireServerChoice" . }}
 {{- $clients := include "site.clients" . | fromYaml }}
 {{- $name := printf "%s-web" (include "warren.name" .) }}
 {{- if ($clients.ingress).enabled }}

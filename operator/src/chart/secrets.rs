@@ -52,6 +52,9 @@ pub struct Args {
     /// Secret for the password and connection string of the PostgreSQL Service with the same name
     #[arg(long, value_name = "NAME")]
     database_secret: Option<String>,
+    /// StatefulSet of an XMPP server that the release lacks only by default. Its existence is refused
+    #[arg(long, value_name = "NAME")]
+    absent_server: Option<String>,
     /// Further labels and annotations of the Secrets, such as {"labels": {"team": "chat"}}
     #[arg(long, value_name = "JSON", env = "WARREN_SECRET_METADATA", default_value = "{}")]
     metadata: String,
@@ -60,6 +63,14 @@ pub struct Args {
 type Data = BTreeMap<String, ByteString>;
 
 pub(super) async fn run(args: &Args, client: Client) -> anyhow::Result<()> {
+    if let Some(name) = &args.absent_server {
+        ensure!(
+            read_stateful_set(client.clone(), name).await?.is_none(),
+            "server.enabled: this release has its accounts on the chart's Prosody, which is not installed by default. To \
+             keep it, set server.enabled=true. To serve users from the nodes instead, set \
+             clients.enabled=true,server.enabled=false (docs/install.md#replacing-prosody)"
+        );
+    }
     let api = Api::default_namespaced(client.clone());
     // The Secret of the server or of the clients can refuse a change of domain or database. Update it first, so that a
     // refusal leaves the other Secrets untouched.
@@ -87,9 +98,12 @@ pub(super) async fn run(args: &Args, client: Client) -> anyhow::Result<()> {
 /// Whether the database has started, and so has a password. Its mere existence would not show that, because `kubectl
 /// apply` creates it together with this Job.
 async fn is_database_running(client: Client, name: &str) -> anyhow::Result<bool> {
-    let found = Api::<StatefulSet>::default_namespaced(client).get_opt(name).await;
-    let found = found.with_context(|| format!("cannot read the StatefulSet {name}"))?;
+    let found = read_stateful_set(client, name).await?;
     Ok(found.and_then(|database| database.status?.ready_replicas).is_some_and(|ready| ready > 0))
+}
+
+async fn read_stateful_set(client: Client, name: &str) -> anyhow::Result<Option<StatefulSet>> {
+    Api::default_namespaced(client).get_opt(name).await.with_context(|| format!("cannot read the StatefulSet {name}"))
 }
 
 fn lost_password(name: &str) -> String {

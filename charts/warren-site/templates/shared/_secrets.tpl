@@ -1,7 +1,7 @@
 {{- /* The Job that generates the release's Secrets in the cluster, so that every render of the chart is identical. It runs before
 the other objects are applied, and keeps existing values. Arguments: `root`; `server` (domain, users) if the release has an XMPP
 server; `clients` (name, domain, users) if it serves direct clients; `database`, the name of the Secret of a single-pod database;
-`detectedDatabase`, the kind that database.kind=auto selected. */}}
+`detectedDatabase`, the kind that database.kind=auto selected; `absentServer`, a StatefulSet whose existence makes the Job fail. */}}
 {{- define "warren.secrets" }}
 {{- $root := .root }}
 {{- $secrets := list }}
@@ -29,6 +29,9 @@ server; `clients` (name, domain, users) if it serves direct clients; `database`,
 {{- $args = append $args (printf "--detected-database=%s" .) }}
 {{- end }}
 {{- end }}
+{{- with .absentServer }}
+{{- $args = append $args (printf "--absent-server=%s" .) }}
+{{- end }}
 {{- with .database }}
 {{- $secrets = append $secrets . }}
 {{- $args = append $args (printf "--database-secret=%s" .) }}
@@ -39,8 +42,8 @@ server; `clients` (name, domain, users) if it serves direct clients; `database`,
 {{- $events := "pre-install,pre-upgrade,pre-rollback" }}
 {{- /* The Job creates Secrets by server-side apply, so resourceNames restricts `create` too. */}}
 {{- $rules := list (dict "apiGroups" (list "") "resources" (list "secrets") "resourceNames" $secrets "verbs" (list "create" "patch")) }}
-{{- with .database }}
-{{- $rules = append $rules (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" (list .) "verbs" (list "get")) }}
+{{- with list .database .absentServer | compact }}
+{{- $rules = append $rules (dict "apiGroups" (list "apps") "resources" (list "statefulsets") "resourceNames" . "verbs" (list "get")) }}
 {{- end }}
 {{- include "warren.hookRole" (dict "root" $root "name" $name "events" $events "rules" $rules) }}
 {{- $env := list }}

@@ -1,4 +1,4 @@
-{{- /* An XMPP server with accounts and a web client, for rooms at rooms.DOMAIN. Arguments: `root`; `server` (domain, users, image,
+{{- /* An XMPP server with accounts, for rooms at rooms.DOMAIN. Arguments: `root`; `server` (domain, users, image,
 resources, tlsSecret, serviceType, loadBalancer…, webClient, watchDomains); `rooms` (the declared rooms by name); `storage` (size, className). */}}
 {{- define "warren.server" }}
 {{- $root := .root }}
@@ -28,6 +28,7 @@ data:
     <meta name="viewport" content="width=device-width, initial-scale=1">
     <title>{{ $domain }}</title>
     <link rel="icon" href="data:,">
+    {{- if include "warren.webClient" $server }}
     <link rel="stylesheet" href="{{ $server.webClient }}/converse.min.css">
     <script src="{{ $server.webClient }}/converse.min.js"></script>
     <body class="reset">
@@ -44,6 +45,9 @@ data:
         websocket_url: location.origin.replace(/^http/, "ws") + "/xmpp-websocket",
       });
     </script>
+    {{- else }}
+    <p>This site has no web client. Log in with an XMPP client as NAME@{{ $domain }}, and join a room at rooms.{{ $domain }}.
+    {{- end }}
 ---
 # The StatefulSet's governing Service.
 apiVersion: v1
@@ -175,6 +179,12 @@ spec:
     ports: [{protocol: TCP, port: 5347}]
   - ports: [{protocol: TCP, port: 5222}, {protocol: TCP, port: 5269}, {protocol: TCP, port: 5280}]
 {{- end }}
+{{- end }}
+
+{{- /* The URL of the administrator's copy of Converse.js, or nothing. A script from a public CDN could read every password, so this
+ignores the former default, which `helm upgrade --reuse-values` carries over. Argument: the `server` of "warren.server". */}}
+{{- define "warren.webClient" -}}
+{{- if ne (toString .webClient) "https://cdn.conversejs.org/12.0.0/dist" }}{{ .webClient | default "" }}{{ end }}
 {{- end }}
 
 {{- /* The latest revision of the release that has generated a Secret of the running server anew, because it was deleted. The server

@@ -9,7 +9,8 @@ use super::{
     world::{self, ROOM, SITE_CHART, World, within},
 };
 
-const VALUES: &str = "server.image=localhost/prosody:1,database.image=localhost/postgres:1,storage.size=1Gi";
+const VALUES: &str =
+    "server.enabled=true,server.image=localhost/prosody:1,database.image=localhost/postgres:1,storage.size=1Gi";
 const ACCOUNTS: &str = r#"go-template={{range $name, $password := .data}}{{$name}}@example.org {{$password | base64decode}}{{"\n"}}{{end}}"#;
 /// A kubectl output format that prints the UID and the restart counts of each pod.
 const PODS: &str = "jsonpath={range .items[*]}{.metadata.uid} {.status.containerStatuses[*].restartCount} {end}";

@@ -233,12 +233,10 @@ fn standalone_install_with_server_yields_a_working_room() {
         let log = chat.kubectl(&log).await?;
         ensure!(log.contains("alice@example.org") && log.contains("bob@example.org"), "{log}");
 
-        // The chart's notes tell the user to forward port 80 of the web client's Service. Do the same, and fetch the
-        // page.
-        ensure!(forward.ends_with(" 8080:80"), "{forward}");
+        ensure!(forward.contains("service/chat-server-xmpp") && forward.ends_with(" 5222:5222"), "{forward}");
         let (_forward, addr) = chat.forward("service/chat-server-web", "80").await?;
         let (code, page) = node::get(addr, "/").await?;
-        ensure!(code == 200 && page.contains("converse.initialize") && page.contains(ROOM), "{code} {page}");
+        ensure!(code == 200 && page.contains("XMPP client") && !page.contains("<script"), "{code} {page}");
 
         // An upgrade keeps the generated passwords.
         chat.helm(&["upgrade", "chat", CHART, "--set", set, "--wait", "--timeout=50s"]).await?;

@@ -21,7 +21,8 @@ fn helm_waits_for_a_rollout_and_rolls_back_a_failed_one() {
         let system = World::new(cluster, "operator").await?;
         let mut chat = World::new(cluster, "rollout").await?;
         system.install().await?;
-        let local = "server.image=localhost/prosody:1,database.image=localhost/postgres:1,storage.size=1Gi";
+        let local =
+            "server.enabled=true,server.image=localhost/prosody:1,database.image=localhost/postgres:1,storage.size=1Gi";
         let commands = world::commands(&upgrade(&chat, &format!("--install --set {local}")).await?);
         let first = serving_pods(&chat).await?;
         let accounts = commands.iter().find(|command| command.contains("chat-server-users"));

@@ -33,7 +33,8 @@ fn site_chart_survives_pod_failures_and_a_database_move() {
         let (system, mut chat) = (World::new(cluster, "operator").await?, World::new(cluster, "site").await?);
         system.install().await?;
         let begin = Instant::now();
-        let set = "server.image=localhost/prosody:1,database.image=localhost/postgres:1,storage.size=1Gi";
+        let set =
+            "server.enabled=true,server.image=localhost/prosody:1,database.image=localhost/postgres:1,storage.size=1Gi";
         let notes = chat.helm(&["install", "chat", SITE_CHART, "--set", set]).await?;
         let commands = world::commands(&notes);
         let [ready, accounts, _forward] = &commands[..] else { bail!("expected three commands in the notes: {notes}") };

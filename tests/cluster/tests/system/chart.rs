@@ -38,6 +38,8 @@ const CLOUD_NATIVE_PG: &str = "--api-versions=postgresql.cnpg.io/v1";
 const GATEWAY_API: &str = "--api-versions=gateway.networking.k8s.io/v1";
 /// The values that select a site without Prosody.
 const DIRECT: &str = "clients.enabled=true,server.enabled=false";
+/// The value that selects a site with Prosody.
+const PROSODY: &str = "server.enabled=true";
 const STANDALONE: &str = "standalone.enabled=true";
 const SERVER: &str = "standalone.server.enabled=true";
 

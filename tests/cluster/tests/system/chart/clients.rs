@@ -5,10 +5,10 @@ use data_encoding::BASE64;
 use serde_json::{Value, json};
 
 use super::{
-    CERT_MANAGER, DIRECT, GATEWAY_API, OPERATOR, SITE, find,
+    CERT_MANAGER, DIRECT, GATEWAY_API, OPERATOR, PROSODY, SERVER, SITE, STANDALONE, find,
     lifecycle::{REGISTRY, released},
     release::{Releases, scenario},
-    site, try_render,
+    render, site, try_render,
 };
 
 const PUBLIC: &str = "clients.publicUrl=https://chat.example.org,certificate.issuer=public";
@@ -24,7 +24,7 @@ fn service(set: &str) -> Value {
 
 #[test]
 fn default_site_has_accounts_a_bookmarked_room_and_no_server() {
-    let all = direct("replicas=2");
+    let all = site(&[]);
     assert!(all.iter().all(|(name, _)| !name.contains("warren-server")));
     let expected = json!({
         "domain": "example.org", "publicUrl": "http://localhost:8080", "networking": {"serviceType": "ClusterIP"},
@@ -38,6 +38,58 @@ fn default_site_has_accounts_a_bookmarked_room_and_no_server() {
         args,
         &json!(["--jid=alice@example.org", "--room=lobby@rooms.example.org", "--server=warren-clients:5222"])
     );
+}
+
+#[test]
+fn no_page_loads_a_script_that_the_administrator_has_not_chosen() {
+    let page = |set: &str| {
+        let all = site(&["--set", PROSODY, "--set", set]);
+        find(&all, "ConfigMap warren-server")["data"]["index.html"].to_string()
+    };
+    // `helm upgrade --reuse-values` carries the former default over.
+    for set in ["replicas=2", "server.webClient=https://cdn.conversejs.org/12.0.0/dist"] {
+        assert!(!page(set).contains("<script"), "{set}");
+    }
+    assert!(page("server.webClient=https://own.lit/dist").contains("https://own.lit/dist/converse.min.js"));
+    assert!(!render(&[STANDALONE, SERVER]).contains("<script"));
+}
+
+#[test]
+fn values_that_may_rely_on_prosody_need_a_choice_without_a_cluster() {
+    for arg in [
+        "--is-upgrade",
+        "--set=server.users={ann}",
+        "--set=server.image=prosody:13",
+        "--set=clients.enabled=false",
+        "--set=secrets.generate=false",
+    ] {
+        let error = try_render(SITE, &[OPERATOR, arg]).expect_err(arg);
+        assert!(error.contains("set server.enabled=true"), "{arg}: {error}");
+        site(&[arg, "--set", PROSODY]);
+    }
+}
+
+#[test]
+fn upgrade_that_relied_on_prosody_stops_and_deletes_nothing() {
+    scenario(async |cluster| {
+        let releases = Releases::new(cluster).await?;
+        releases.helm(&["install", "chat", &released("warren-site")]).await?;
+        let before = releases.list("statefulsets,mucs,secrets").await?;
+        for flag in ["--reset-values", "--reset-then-reuse-values"] {
+            let error = releases.helm(&["upgrade", "chat", SITE, flag]).await.expect_err(flag);
+            ensure!(error.to_string().contains("set server.enabled=true"), "{error}");
+        }
+        // Argo CD renders without the cluster, and runs the Job before it applies anything.
+        releases.apply(&releases.template(SITE, &["-s", "templates/secrets.yaml"]).await?).await?;
+        let error = releases.run_jobs().await.expect_err("the release has Prosody");
+        ensure!(error.to_string().contains("set server.enabled=true"), "{error}");
+        assert_eq!(releases.list("statefulsets,mucs,secrets").await?, before);
+
+        releases.kubectl(&["delete", "jobs,roles,rolebindings,serviceaccounts", "--all"]).await?;
+        releases.helm(&["upgrade", "chat", SITE, "--set", PROSODY]).await?;
+        ensure!(releases.list("statefulsets").await?.contains_key("StatefulSet chat-server"));
+        Ok(())
+    });
 }
 
 #[test]
@@ -128,8 +180,8 @@ fn routes_admit_the_largest_file() {
 fn contradictory_values_are_refused_with_a_remedy() {
     let with = |more: &str| format!("{DIRECT},{more}");
     for (set, remedy) in [
-        ("clients.enabled=true".to_owned(), "Set server.enabled=false too"),
-        ("clients.publicUrl=https://chat.lit".to_owned(), "Set clients.enabled=true"),
+        (format!("{PROSODY},clients.enabled=true"), "Set server.enabled=false too"),
+        (format!("{PROSODY},clients.publicUrl=https://chat.lit"), "Set clients.enabled=true"),
         (with("clients.ingress.enabled=true"), "set clients.publicUrl to the HTTPS address"),
         (
             with("clients.publicUrl=https://chat.lit,clients.httpRoute.enabled=true"),
@@ -137,7 +189,7 @@ fn contradictory_values_are_refused_with_a_remedy() {
         ),
         (with("clients.publicUrl=https://chat.lit/path"), "publicUrl"),
         (with("clients.oidc.issuer=https://login.lit"), "clientId"),
-        (FILES.to_owned(), "only a site with direct clients"),
+        (format!("{PROSODY},{FILES}"), "only a site with direct clients"),
         (with(&format!("{FILES},service.files.siteQuotaBytes=6G")), "raise storage.size"),
         (with("clients.users={guest-1}"), "users"),
         (with("service.clients.publicUrl=https://chat.lit"), "set the value clients.publicUrl instead"),

@@ -7,7 +7,7 @@ use anyhow::ensure;
 use serde_json::json;
 
 use super::{
-    CHART, CLOUD_NATIVE_PG, DIRECT, OPERATOR, SERVER, SITE, STANDALONE, objects,
+    CHART, CLOUD_NATIVE_PG, OPERATOR, PROSODY, SERVER, SITE, STANDALONE, objects,
     release::{Releases, scenario},
     try_render,
 };
@@ -43,7 +43,7 @@ fn copies_with_build_metadata_render_identically_and_with_valid_labels() {
         (CHART, &["--set", monitoring][..]),
         (CHART, &["--set", monitoring, "--set", STANDALONE, "--set", SERVER]),
         (SITE, &[OPERATOR]),
-        (SITE, &[OPERATOR, "--set", DIRECT]),
+        (SITE, &[OPERATOR, "--set", PROSODY]),
         (SITE, &[OPERATOR, CLOUD_NATIVE_PG]),
     ] {
         let dir = tempfile::tempdir().expect("a directory");
@@ -99,7 +99,7 @@ fn the_job_refuses_a_new_password_for_a_running_database() {
 fn applying_a_second_render_changes_no_object() {
     scenario(async |cluster| {
         let standalone = format!("{STANDALONE},{SERVER}");
-        for (chart, set) in [(SITE, "replicas=2"), (CHART, standalone.as_str())] {
+        for (chart, set) in [(SITE, PROSODY), (CHART, standalone.as_str())] {
             let (releases, dir) = (Releases::new(cluster).await?, tempfile::tempdir()?);
             copy_like_flux(Path::new(chart), dir.path());
             let copy = dir.path().display().to_string();
@@ -127,7 +127,7 @@ fn the_job_follows_the_users_and_refuses_to_abandon_data() {
     scenario(async |cluster| {
         let releases = Releases::new(cluster).await?;
         let apply = async |args: &[&str]| {
-            let args = [&["-s", "templates/secrets.yaml"], args].concat();
+            let args = [&["-s", "templates/secrets.yaml", "--set", PROSODY], args].concat();
             releases.apply(&releases.template(SITE, &args).await?).await?;
             releases.run_jobs().await
         };

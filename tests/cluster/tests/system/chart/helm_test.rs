@@ -4,7 +4,7 @@ use anyhow::ensure;
 use serde_json::json;
 
 use super::{
-    DIRECT, SITE, find, objects,
+    DIRECT, PROSODY, SITE, find, objects,
     release::{Releases, scenario},
     site,
 };
@@ -14,7 +14,7 @@ fn reader_is_the_next_account_that_the_room_admits() {
     let private = "rooms.ops.config.membersOnly=true";
     let entry = |jid: &str, affiliation: &str| {
         let entry = "rooms.ops.affiliations.entries[0]";
-        format!("server.users={{alice,bob,carol}},{entry}.jid={jid},{entry}.affiliation={affiliation}")
+        format!("{PROSODY},server.users={{alice,bob,carol}},{entry}.jid={jid},{entry}.affiliation={affiliation}")
     };
     let own = "test.jid=a@example.org,test.passwordSecret=a,test.room=ops@rooms.example.org";
     for (values, expected) in [

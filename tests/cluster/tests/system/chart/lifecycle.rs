@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use warren_cluster::{Cluster, run_longer};
 
 use super::{
-    CHART, DIRECT, REPOSITORY, SERVER, SITE, STANDALONE, find, objects,
+    CHART, DIRECT, PROSODY, REPOSITORY, SERVER, SITE, STANDALONE, find, objects,
     release::{Releases, scenario},
 };
 
@@ -29,7 +29,10 @@ fn upgrades_from_the_last_release_keep_the_secrets() {
         // The upgrade's hook Job adds one key, which records the kind of database: "pod", in Base64.
         let mut expected = before.clone();
         expected["chat-server"]["database"] = "cG9k".into();
-        for step in [&["upgrade", "chat", SITE, "--reuse-values"][..], &["upgrade", "chat", SITE, "--reset-values"]] {
+        for step in [
+            &["upgrade", "chat", SITE, "--reuse-values"][..],
+            &["upgrade", "chat", SITE, "--reset-values", "--set", PROSODY],
+        ] {
             releases.helm(step).await?;
             assert_eq!(releases.secrets().await?, expected, "{step:?}");
             let all = releases.list("statefulsets,mucs").await?;
@@ -70,11 +73,11 @@ fn upgrades_from_the_last_release_0bb0108a_keep_the_accounts_and_the_database() 
 fn a_site_without_a_registry_needs_no_hook_and_can_adopt_it_later() {
     scenario(async |cluster| {
         let releases = Releases::new(cluster).await?;
-        releases.helm(&["install", "chat", SITE]).await?;
+        releases.helm(&["install", "chat", SITE, "--set", PROSODY]).await?;
         let before = releases.secrets().await?;
         ensure!(before["chat-server-users"]["alice"].is_string() && before["chat-database"]["uri"].is_string());
         for (values, has_job) in [("--reset-values", false), (REGISTRY, true), ("--reset-values", true)] {
-            releases.helm(&["upgrade", "chat", SITE, values]).await?;
+            releases.helm(&["upgrade", "chat", SITE, values, "--set", PROSODY]).await?;
             assert_eq!(releases.helm(&["get", "hooks", "chat"]).await?.contains("kind: Job"), has_job, "{values}");
             assert_eq!(releases.secrets().await?, before, "{values}");
         }
@@ -111,7 +114,7 @@ fn a_standalone_release_keeps_its_secrets_without_hooks_and_in_a_rollback() {
 fn an_upgrade_after_the_loss_of_a_secret_locks_nobody_out() {
     scenario(async |cluster| {
         let releases = Releases::new(cluster).await?;
-        releases.helm(&["install", "chat", SITE]).await?;
+        releases.helm(&["install", "chat", SITE, "--set", PROSODY]).await?;
         let before = releases.secrets().await?;
         releases.kubectl(&["delete", "secret", "chat-database"]).await?;
         let error = releases.helm(&["upgrade", "chat", SITE]).await.expect_err("the password is lost");
@@ -131,7 +134,7 @@ fn an_upgrade_after_the_loss_of_a_secret_locks_nobody_out() {
 
 /// CloudNativePG 1.27 has the kind FailoverQuorum, but its Cluster has no field of that name.
 #[test]
-fn an_upgrade_on_cloudnativepg_1_27_needs_no_new_value() {
+fn an_upgrade_on_cloudnativepg_1_27_needs_no_value_for_the_quorum() {
     // Other tests on the shared server expect no CloudNativePG.
     run_longer(Duration::from_mins(4), async {
         let cluster = Cluster::local().await?;
@@ -150,7 +153,7 @@ fn an_upgrade_on_cloudnativepg_1_27_needs_no_new_value() {
         }
         releases.kubectl(&["wait", "crd", "--all", "--for=condition=Established"]).await?;
         releases.helm(&["install", "chat", &released("warren-site")]).await?;
-        releases.helm(&["upgrade", "chat", SITE]).await?;
+        releases.helm(&["upgrade", "chat", SITE, "--set", PROSODY]).await?;
         let database = &releases.list("clusters.postgresql.cnpg.io").await?["Cluster chat-database"];
         assert_eq!(database["metadata"]["annotations"]["alpha.cnpg.io/failoverQuorum"], "true");
         Ok(())

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::{
-    CERT_MANAGER, CHART, DIRECT, GATEWAY_API, OPERATOR, SERVER, SITE, STANDALONE, find, helm,
+    CERT_MANAGER, CHART, DIRECT, GATEWAY_API, OPERATOR, PROSODY, SERVER, SITE, STANDALONE, find, helm,
     lifecycle::REGISTRY,
     objects,
     release::{Releases, scenario},
@@ -27,7 +27,10 @@ fn common_labels_and_annotations_reach_every_object_and_template() {
     for (chart, args) in [
         (CHART, &["--set=podMonitor.enabled=true,prometheusRule.enabled=true,dashboard.enabled=true"][..]),
         (CHART, &["--set", STANDALONE, "--set", SERVER]),
-        (SITE, &["--set=backup.claimName=a,serviceAccount.create=true,certificate.issuer=a", &extras]),
+        (
+            SITE,
+            &["--set=backup.claimName=a,serviceAccount.create=true,certificate.issuer=a", "--set", PROSODY, &extras],
+        ),
         (SITE, &["--set", DIRECT, direct]),
     ] {
         let always = [OPERATOR, CERT_MANAGER, GATEWAY_API, COMMON, "--set=hooks.podAnnotations.inject=off"];
@@ -74,7 +77,7 @@ fn generated_secrets_and_new_claims_get_the_common_labels() {
 fn global_registry_replaces_only_the_default_registries() {
     let images = |set| {
         let always = "--set=global.imageRegistry=mirror.lit/a,image.tag=v1,backup.claimName=a,backup.restore=latest";
-        let text = try_render(SITE, &[OPERATOR, "--skip-tests", always, "--set", set]).expect(set);
+        let text = try_render(SITE, &[OPERATOR, "--skip-tests", always, "--set", PROSODY, "--set", set]).expect(set);
         let mut images: Vec<_> = text.lines().filter_map(|line| line.trim().strip_prefix("image: ")).collect();
         images.sort_unstable();
         images.dedup();
@@ -106,7 +109,7 @@ fn load_balancer_values_reach_only_load_balancers() {
     let set = "--set=serviceType=LoadBalancer,loadBalancerClass=a.lit/b,loadBalancerSourceRanges={192.0.2.0/24}";
     let fields = |spec: &Value| json!([spec["loadBalancerClass"], spec["loadBalancerSourceRanges"]]);
     let both = json!(["a.lit/b", ["192.0.2.0/24"]]);
-    assert_eq!(fields(&find(&site(&[set]), "Service warren-server-xmpp")["spec"]), both);
+    assert_eq!(fields(&find(&site(&[set, "--set", PROSODY]), "Service warren-server-xmpp")["spec"]), both);
     for (more, for_servers) in [
         ("certificate.secret=a", both.clone()),
         ("certificate.secret=a,service.networking.loadBalancerClass=own", json!(["own", ["192.0.2.0/24"]])),

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::{CHART, CLOUD_NATIVE_PG, OPERATOR, SERVER, SITE, STANDALONE, find, helm, objects, site, try_render};
+use super::{
+    CHART, CLOUD_NATIVE_PG, OPERATOR, PROSODY, SERVER, SITE, STANDALONE, find, helm, objects, site, try_render,
+};
 
 /// Returns the rendered pod templates. A change to a template restarts its pods.
 fn pod_templates(chart: &str, set: &str) -> BTreeMap<String, Value> {
@@ -18,17 +20,19 @@ fn pods_restart_for_their_configuration_but_not_for_a_chart_version() {
     let dir = tempfile::tempdir().expect("a directory");
     let to = dir.path().display().to_string();
     let with_server = format!("image.tag=v1,{STANDALONE},{SERVER}");
-    for (chart, name, set) in
-        [(CHART, "warren", "image.tag=v1"), (CHART, "warren", &with_server), (SITE, "warren-site", "image.tag=v1")]
-    {
+    for (chart, name, set) in [
+        (CHART, "warren", "image.tag=v1"),
+        (CHART, "warren", &with_server),
+        (SITE, "warren-site", "image.tag=v1,server.enabled=true"),
+    ] {
         let output = helm(&["package", chart, "-d", &to, "--version=9.9.9", "--app-version=9.9.9"]);
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         assert_eq!(pod_templates(chart, set), pod_templates(&format!("{to}/{name}-9.9.9.tgz"), set));
     }
-    let baseline = pod_templates(SITE, "domain=example.org");
-    assert_eq!(pod_templates(SITE, "serviceType=LoadBalancer"), baseline);
+    let baseline = pod_templates(SITE, PROSODY);
+    assert_eq!(pod_templates(SITE, &format!("{PROSODY},serviceType=LoadBalancer")), baseline);
     assert_ne!(
-        pod_templates(SITE, "server.users={hamlet}"),
+        pod_templates(SITE, &format!("{PROSODY},server.users={{hamlet}}")),
         baseline,
         "the server creates accounts at startup, so it must restart"
     );
@@ -53,7 +57,7 @@ fn all_pods_have_resources_labels_and_scheduling_settings() {
     };
     let with_server = ["--set", STANDALONE, "--set", SERVER];
     let mut seen = 0;
-    for (chart, set) in [(CHART, &[][..]), (CHART, &with_server), (SITE, &[])] {
+    for (chart, set) in [(CHART, &[][..]), (CHART, &with_server), (SITE, &["--set", PROSODY])] {
         for (name, object) in objects(&try_render(chart, &[&[OPERATOR, "-f", &file], set].concat()).expect(chart)) {
             let pod = if object["kind"] == "Pod" { &object["spec"] } else { &object["spec"]["template"]["spec"] };
             let Some(container) = pod["containers"].get(0) else { continue };
@@ -88,7 +92,7 @@ fn all_pods_have_resources_labels_and_scheduling_settings() {
 #[test]
 fn no_pod_has_a_fixed_id_on_openshift() {
     let standalone = format!("{STANDALONE},{SERVER}");
-    for (chart, set) in [(CHART, "log=info"), (CHART, &standalone), (SITE, "replicas=2")] {
+    for (chart, set) in [(CHART, "log=info"), (CHART, &standalone), (SITE, PROSODY)] {
         let has_ids = |omit: &str| {
             let text = try_render(chart, &[OPERATOR, "--set", set, "--set", omit]).expect(set);
             ["runAsUser: ", "runAsGroup: ", "fsGroup: "].map(|field| text.contains(field))

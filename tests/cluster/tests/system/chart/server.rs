@@ -124,7 +124,7 @@ fn removed_users_are_deleted_and_other_accounts_stay() {
         pod.add_user("admin").await.with_context(|| prosody.report())?;
         // The readiness probe requests this page.
         let (code, page) = node::get(pod.web.addr(), "/").await?;
-        ensure!(code == 200 && page.contains("converse.initialize"), "{code} {page}");
+        ensure!(code == 200 && page.contains("Log in with an XMPP client"), "{code} {page}");
         prosody.stop(TIMEOUT).await?;
 
         // Simulate a Secret volume that the kubelet has not updated yet: it still has Bob's password, and lacks

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
 
-use super::{CERT_MANAGER, CLOUD_NATIVE_PG, OPERATOR, SITE, find, helm, site, try_render};
+use super::{CERT_MANAGER, CLOUD_NATIVE_PG, OPERATOR, PROSODY, SITE, find, helm, site, try_render};
 
 /// Renders the `warren-site` chart and returns two values. The first holds "KIND NAME" for each StatefulSet,
 /// CloudNativePG Cluster and Certificate. The second is the name of the Secret with the database connection string.
 fn render_site(args: &[&str]) -> (BTreeSet<String>, Value) {
-    let all = site(args);
+    let all = site(&[&["--set", PROSODY], args].concat());
     let service = &find(&all, "MucService warren")["spec"];
     let secret = service["store"]["postgres"]["dsnSecretRef"]["name"].clone();
     let kinds = ["StatefulSet", "Cluster", "Certificate"];
@@ -36,7 +36,7 @@ fn site_chart_reports_missing_prerequisites() {
         (&[], "helm install warren charts/warren"),
         (&[OPERATOR, "--set", "certificate.issuer=public"], "cert-manager is not in this cluster"),
         (&[OPERATOR, "--set", "server.enabled=false"], "Set certificate.issuer or certificate.secret"),
-        (&[OPERATOR, "--set", "service.domain=talk.denmark.lit"], "set server.enabled=false"),
+        (&[OPERATOR, "--set", PROSODY, "--set", "service.domain=talk.denmark.lit"], "set server.enabled=false"),
         (&[OPERATOR, "--set", "database.caSecret=ca"], "Set database.secret too"),
         (&[OPERATOR, "--set", "certificate.caSecret=ca"], "applies only to S2S mode"),
         (&[OPERATOR, "--set", "annotations.rooms.loby.a=b"], "rooms has no entry of that name"),
@@ -83,7 +83,7 @@ fn site_chart_works_as_a_subchart_with_a_condition() {
 fn only_the_nodes_reach_the_database_and_the_component_port() {
     let nodes = json!({"app.kubernetes.io/name": "muc-node", "app.kubernetes.io/instance": "warren"});
     let nodes = json!([{"podSelector": {"matchLabels": nodes}}]);
-    let (plain, replicated) = (site(&[]), site(&[CLOUD_NATIVE_PG]));
+    let (plain, replicated) = (site(&["--set", PROSODY]), site(&[CLOUD_NATIVE_PG]));
     let pods = |name: &str| find(&plain, name)["spec"]["template"]["metadata"]["labels"].clone();
     for (all, name, pods, port) in [
         (&plain, "warren-server", pods("StatefulSet warren-server"), 5347),

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::{
-    CERT_MANAGER, CHART, DIRECT, GATEWAY_API, OPERATOR, REPOSITORY, SERVER, SITE, STANDALONE, objects, try_render,
+    CERT_MANAGER, CHART, DIRECT, GATEWAY_API, OPERATOR, PROSODY, REPOSITORY, SERVER, SITE, STANDALONE, objects,
+    try_render,
 };
 
 /// A test case for one Helm value: its path, a non-default setting, and the other `--set` arguments that the value
@@ -75,7 +76,7 @@ fn site_chart_cases() -> Vec<ValueCase> {
         ("domain", json!("denmark.lit"), &[]),
         ("replicas", json!(3), &[]),
         ("rooms", json!({"elsinore": {"title": "Castle"}}), &[]),
-        ("peers", peers(), &[]),
+        ("peers", peers(), &[PROSODY]),
         ("pairing.enabled", json!(true), &[DIRECT]),
         ("service", json!({"admins": ["hamlet@denmark.lit"]}), &[]),
         ("serviceType", json!("LoadBalancer"), no_server),
@@ -111,12 +112,12 @@ fn site_chart_cases() -> Vec<ValueCase> {
         ("backup.restore", json!("latest"), &["backup.claimName=dumps"]),
         ("annotations.service", json!({"a": "b"}), &[]),
         ("annotations.rooms", json!({"lobby": {"a": "b"}}), &[]),
-        ("annotations.peers", json!({"a": {"a": "b"}}), &["peers.a.domain=a.lit,peers.a.vouch.any=true"]),
+        ("annotations.peers", json!({"a": {"a": "b"}}), &[PROSODY, "peers.a.domain=a.lit,peers.a.vouch.any=true"]),
         ("extraObjects", json!([{"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "a"}}]), &[]),
         ("prefixRoomNames", json!(true), &[]),
         ("ipFamilyPolicy", json!("PreferDualStack"), &[]),
         ("ipFamilyPolicy", json!("PreferDualStack"), no_server),
-        ("secrets.generate", json!(false), &[]),
+        ("secrets.generate", json!(false), &[DIRECT]),
         ("networkPolicy.enabled", json!(false), &[]),
         ("networkPolicy.databaseClients", json!([{"podSelector": {}}]), &[]),
         ("database.image", json!("postgres:18"), &[]),
@@ -132,12 +133,12 @@ fn site_chart_cases() -> Vec<ValueCase> {
         ("clients.ingress.tlsSecret", json!("web"), with_ingress),
         ("clients.httpRoute.enabled", json!(true), route),
         ("clients.httpRoute.parentRefs", json!([{"name": "a"}, {"name": "b"}]), with_route),
-        ("server.enabled", json!(false), &["certificate.secret=x"]),
-        ("server.users", json!(["hamlet"]), &[]),
-        ("server.image", json!("prosody:13"), &[]),
-        ("server.resources.requests", json!({"cpu": "9"}), &[]),
-        ("server.watchDomains", json!(["rooms.wonderland.lit"]), &[]),
-        ("server.webClient", json!("https://denmark.lit/converse"), &[]),
+        ("server.enabled", json!(true), &[]),
+        ("server.users", json!(["hamlet"]), &[PROSODY]),
+        ("server.image", json!("prosody:13"), &[PROSODY]),
+        ("server.resources.requests", json!({"cpu": "9"}), &[PROSODY]),
+        ("server.watchDomains", json!(["rooms.wonderland.lit"]), &[PROSODY]),
+        ("server.webClient", json!("https://denmark.lit/converse"), &[PROSODY]),
         ("storage.size", json!("9Gi"), &[]),
         ("storage.className", json!("fast"), &[]),
     ]
