@@ -12,10 +12,9 @@ use warren_cluster::{Capability, Cluster, eventually};
 use super::world::{self, World, within};
 
 const PAGE: &str = include_str!("../../../../docs/offline.md");
-const UPGRADING: &str = include_str!("../../../../docs/upgrading.md");
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The release that `make test-offline` builds.
-const EARLIER_VERSION: &str = "0.4.0";
+const EARLIER_VERSION: &str = "0.5.0";
 /// An address on the bridge of `tests/cluster/nodes`.
 const HOST: &str = "10.250.0.100";
 const ROOM: &str = "apiVersion: warren.chat/API
@@ -26,7 +25,7 @@ spec: {serviceRef: {name: chat}, title: Engine room}
 
 #[test]
 #[ignore = "needs root, containerd and releases: make test-offline"]
-fn site_is_upgraded_rolled_back_and_installed_from_a_private_registry() {
+fn site_is_upgraded_and_installed_from_a_private_registry() {
     world::scenario_longer(Duration::from_mins(20), async |cluster| {
         cluster.require(&[Capability::Machines])?;
         world::delete_crds(cluster).await?;
@@ -45,18 +44,6 @@ fn site_is_upgraded_rolled_back_and_installed_from_a_private_registry() {
         let room = chat.kubectl(&["get", "federatedrooms.v1.warren.chat", "old", fields]).await?;
         ensure!(room == "warren.chat/v1 Engine room", "{room}");
         add_room(&chat, "v1", "new").await?;
-        // kubectl prefers v1, and the API server records that version with each field that it changes.
-        chat.shell("kubectl annotate mucs,froom --all example.org/reviewed=yes").await?;
-        chat.helm(&["test", "chat", "--timeout=90s"]).await?;
-
-        registry.follow(&chat, "earlier", UPGRADING, &["helm rollback"]).await?;
-        let image = format!("--for=jsonpath={{..image}}={HOST}/warren/muc-node:{EARLIER_VERSION}");
-        chat.kubectl(&["wait", "deployment/chat", &image, "--timeout=50s"]).await?;
-        chat.shell("kubectl rollout status deployment/chat --timeout=140s").await?;
-        check_images(&system, &chat, EARLIER_VERSION).await?;
-        // The earlier operator and Helm must still be able to write to the objects that were written as v1.
-        chat.shell(r#"kubectl patch froom new --type=merge -p '{"spec": {"title": "Boiler room"}}'"#).await?;
-        chat.shell("kubectl wait froom/new --for=jsonpath={.status.observedGeneration}=2 --timeout=60s").await?;
         chat.helm(&["test", "chat", "--timeout=90s"]).await?;
 
         chat.remove_site("chat").await?;

@@ -1,32 +1,33 @@
-//! Tests the upgrade from an earlier version of Warren to this one.
+//! Tests the upgrade from release 0.5.0, whose nodes have another protocol number.
 
 mod tenants;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
-use serde_json::json;
-use warren_cluster::{Capability, eventually, nodes};
+use serde_json::{Value, json};
+use warren_cluster::{Capability, eventually, eventually_slow, nodes};
 use warren_testkit::figure;
 
 use super::{
-    disruption::{pod_with_link, pods, wait_for_deployment_field, wait_for_rollout},
+    disruption::{pods, wait_for_deployment_field, wait_for_rollout},
     talk::{Conversation, pause},
-    world::{self, CHART, ROOM, World, within},
+    world::{self, CHART, ROOM, SITE_CHART, World, within},
 };
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// The registry that has the images of both versions.
 const REGISTRY: &str = "image.registry=localhost/next";
 const UPGRADING_DOC: &str = include_str!("../../../../docs/upgrading.md");
-const CHANGELOG: &str = include_str!("../../../../CHANGELOG.md");
-/// The changelog note that marks a release whose nodes cannot run alongside those of the previous release.
-const STOP_ALL_NOTE: &str = "**Stop all nodes of an earlier build";
+/// The longest time without a reflection while the old pods stop, and the new one migrates the store.
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+/// The messages that Alice sends during that time, which the XMPP server refuses.
+const MAX_REFUSED: usize = 300;
 
 #[test]
 #[ignore = "needs root, containerd and minutes: make cluster-test BEFORE=DIR"]
 fn upgrade_from_an_earlier_version_keeps_occupants() {
-    world::scenario(async |cluster| {
+    world::scenario_longer(Duration::from_mins(8), async |cluster| {
         cluster.require(&[Capability::EarlierVersion])?;
         let before = nodes::earlier_version_dir().context("WARREN_BEFORE is not set")?;
         let chart = before.join("charts/warren").display().to_string();
@@ -38,37 +39,45 @@ fn upgrade_from_an_earlier_version_keeps_occupants() {
         let mut talk = Conversation::begin(&chat).await?;
         talk.during("earlier version", pause(2)).await?;
 
-        let upgraded = async {
-            system.helm(&["upgrade", "warren", CHART, "--reset-values", "--wait", "--timeout=50s"]).await?;
-            let image = system.kubectl(&["get", "deployment", "warren", "-o", "jsonpath={..image}"]).await?;
-            let image = image.replace("warren-operator", "muc-node");
-            ensure!(image.ends_with(VERSION), "{image} is an image of the earlier version");
-            wait_for_deployment_field(&chat, "{..image}", &image).await
+        let old_pods = pods(&chat).await?;
+        let set_image = async |image: Value| {
+            let patch = json!({"spec": {"image": image}}).to_string();
+            chat.kubectl(&["patch", "mucs/chat", "--type=merge", "-p", &patch]).await
         };
-        let earlier = std::fs::read_to_string(before.join("CHANGELOG.md"))?;
-        if CHANGELOG.matches(STOP_ALL_NOTE).count() > earlier.matches(STOP_ALL_NOTE).count() {
-            upgraded.await?;
-        } else {
-            talk.during("an upgrade", async {
-                upgraded.await?;
-                wait_for_rollout(&chat, "{.spec.replicas}", "2").await
+        talk.during("a mistyped image", async {
+            set_image(json!("localhost/next/muc-node:mistyped")).await?;
+            system.helm(&["upgrade", "warren", CHART, "--reset-values", "--wait", "--timeout=50s"]).await?;
+            eventually_slow("the new operator reports both", async || {
+                let conditions = chat.kubectl(&["get", "mucs/chat", "-o=jsonpath={.status.conditions}"]).await?;
+                ensure!(
+                    conditions.contains("ProtocolMismatch") && conditions.contains("ImagePullFailed"),
+                    "{conditions}"
+                );
+                Ok(())
             })
             .await?;
-        }
+            pause(10).await?;
+            let running = pods(&chat).await?;
+            ensure!(old_pods.iter().all(|pod| running.contains(pod)), "an old pod was stopped: {running:?}");
+            Ok(())
+        })
+        .await?;
 
-        // Stop and start all pods, as docs/install.md describes for incompatible versions.
-        let stop = Instant::now();
-        let (_, commands) = world::INSTALL_DOC
-            .split_once("they stay in their rooms:\n\n```\n")
-            .context("docs/install.md has no commands to stop all pods")?;
-        for command in commands.lines().take_while(|line| *line != "```") {
-            chat.shell(command).await?;
-        }
-        eventually("a pod holds the link", async || pod_with_link(&chat).await).await?;
-        let downtime = stop.elapsed();
-        figure!("downtime while stopping and starting all pods: {:.0} s", downtime.as_secs_f64());
-        ensure!(downtime <= Duration::from_secs(30), "the room was unavailable for {downtime:?}");
-        wait_for_rollout(&chat, "{.spec.replicas}", "2").await?;
+        talk.max_refused = MAX_REFUSED;
+        let gap = talk
+            .during("the upgrade", async {
+                set_image(Value::Null).await?;
+                let image = system.kubectl(&["get", "deployment", "warren", "-o", "jsonpath={..image}"]).await?;
+                let image = image.replace("warren-operator", "muc-node");
+                ensure!(image.ends_with(VERSION), "{image} is an image of the earlier version");
+                wait_for_rollout(&chat, "{..image}", &image).await?;
+                wait_for_deployment_field(&chat, "{.spec.strategy.type}", "RollingUpdate").await?;
+                chat.kubectl(&["wait", "mucs,froom", "--all", "--for=condition=Ready", "--timeout=50s"]).await.map(drop)
+            })
+            .await?;
+        figure!("pause during the change of the protocol number: {:.1} s", gap.as_secs_f64());
+        ensure!(gap <= MAX_PAUSE, "the room was unavailable for {gap:?}");
+        talk.max_refused = 0;
         talk.during("this version", pause(2)).await?;
         talk.end().await?;
         system.uninstall().await?;
@@ -81,7 +90,7 @@ fn upgrade_from_an_earlier_version_keeps_occupants() {
 #[test]
 #[ignore = "needs root, containerd and minutes: make cluster-test BEFORE=DIR"]
 fn upgrade_by_the_guide_replaces_every_pod_under_a_quota() {
-    world::scenario(async |cluster| {
+    world::scenario_longer(Duration::from_mins(8), async |cluster| {
         cluster.require(&[Capability::EarlierVersion])?;
         let before = nodes::earlier_version_dir().context("WARREN_BEFORE is not set")?;
         let [operator_chart, site_chart] =
@@ -103,10 +112,7 @@ fn upgrade_by_the_guide_replaces_every_pod_under_a_quota() {
         chat.use_chart_server(accounts).await?;
         let mut talk = Conversation::join((&chat, ROOM), (&chat, ROOM)).await?;
         talk.during("earlier version", pause(2)).await?;
-        // The upgrade replaces the chart's Prosody, which disconnects its users. `helm test` talks afterwards.
-        talk.end().await?;
 
-        // The quota comes after the installation, because the hook of release e68484c4 cannot start under it.
         let quota = json!({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": {"name": "quota"},
             "spec": {"hard": {"limits.memory": "4Gi"}}});
         for world in [&system, &chat] {
@@ -114,9 +120,21 @@ fn upgrade_by_the_guide_replaces_every_pod_under_a_quota() {
             world.kubectl(&["wait", "quota/quota", "--for=jsonpath={.status.used}", "--timeout=30s"]).await?;
         }
         let old_pods = [operator_pods(&system).await?, pods(&chat).await?].concat();
-        chat.shell(&guide_commands()?.replace("warren-system", system.name())).await?;
-        wait_for_rollout(&chat, "{..image}", &format!("localhost/next/muc-node:{VERSION}")).await?;
-        chat.shell("kubectl rollout status statefulset --timeout=120s").await?;
+        let script = guide_commands()?.replace("warren-system", system.name());
+        talk.max_refused = MAX_REFUSED;
+        let gap = talk
+            .during("the upgrade", async {
+                let error = chat.shell(&script).await.err().context("the upgrade has removed Prosody")?;
+                ensure!(format!("{error:#}").contains("set server.enabled=true"), "{error:#}");
+                let keep_prosody = ["--reset-then-reuse-values", "--set", "server.enabled=true"];
+                chat.helm(&[&["upgrade", "chat", SITE_CHART], &keep_prosody[..]].concat()).await?;
+                wait_for_rollout(&chat, "{..image}", &format!("localhost/next/muc-node:{VERSION}")).await?;
+                chat.shell("kubectl rollout status statefulset --timeout=120s").await.map(drop)
+            })
+            .await?;
+        figure!("pause of a site with Prosody: {:.1} s", gap.as_secs_f64());
+        ensure!(gap <= MAX_PAUSE, "the room was unavailable for {gap:?}");
+        talk.end().await?;
 
         eventually("every pod runs this build", async || check_build(&system, &chat, &old_pods).await).await?;
         chat.helm(&["test", "chat", "--timeout=50s"]).await?;

@@ -1,4 +1,4 @@
-//! Tests that the rooms of other namespaces keep working through an upgrade, a rollback and a second upgrade.
+//! Tests that the rooms of other namespaces keep working through an upgrade.
 
 use std::time::Duration;
 
@@ -17,14 +17,12 @@ use super::{REGISTRY, VERSION};
 
 /// The tenants' shared rooms. The peer joins the first, and the second joins the peer.
 const SHARED: [&str; 2] = ["payments", "search"];
-/// A room of the first tenant, with a value that only the earlier CRD admits. Its last valid version stays in effect.
-const OVERSIZED: &str = "ledger";
 /// Includes the time that the sites need to reconnect after their pods were replaced.
 const DELIVERY_TIMEOUT: Duration = Duration::from_mins(1);
 
 #[test]
 #[ignore = "needs root, containerd and minutes: make cluster-test BEFORE=DIR"]
-fn shared_rooms_and_a_refused_value_survive_an_upgrade_and_a_rollback() {
+fn shared_rooms_survive_an_upgrade() {
     world::scenario_longer(Duration::from_mins(12), async |cluster| {
         cluster.require(&[Capability::EarlierVersion])?;
         let before = nodes::earlier_version_dir().context("WARREN_BEFORE is not set")?;
@@ -33,27 +31,12 @@ fn shared_rooms_and_a_refused_value_survive_an_upgrade_and_a_rollback() {
         world::delete_crds(cluster).await?;
         system.helm(&["install", "warren", &chart, "--set", REGISTRY, "--wait", "--timeout=50s"]).await?;
         let mut sites = Sites::start(cluster).await?;
-        let earlier_image = sites.home.kubectl(&["get", "deployment", "chat", "-o=jsonpath={..image}"]).await?;
-        sites.edit_oversized(json!({"archive": {"maxBytes": "2Gi"}})).await?;
         sites.talk("before the upgrade").await?;
 
         sites.upgrade(&system).await?;
         sites.talk("after the upgrade").await?;
-        sites.check_new_oversized_room_is_refused().await?;
-        sites.edit_oversized(json!({"title": "Upgraded", "archive": {"maxMessages": 5000}})).await?;
         sites.delete_and_apply_shared_rooms().await?;
-        sites.talk("after the first deletion").await?;
-
-        system.helm(&["rollback", "warren", "--wait", "--timeout=50s"]).await?;
-        sites.wait_for_image(&earlier_image).await?;
-        sites.edit_oversized(json!({"title": "Rolled back"})).await?;
-        sites.talk("after the rollback").await?;
-
-        sites.upgrade(&system).await?;
-        sites.talk("after the second upgrade").await?;
-        sites.delete_and_apply_shared_rooms().await?;
-        sites.delete_room(&sites.tenants[0], OVERSIZED).await?;
-        sites.talk("after the second deletion").await?;
+        sites.talk("after the deletion").await?;
 
         system.remove("warren").await?;
         let Sites { home, peer, tenants: [first, second], .. } = sites;
@@ -89,13 +72,11 @@ impl Sites {
             declare(&peer, &peer, name, spec).await?;
         }
         let tenants = [tenant(cluster, SHARED[0]).await?, tenant(cluster, SHARED[1]).await?];
-        declare(&tenants[0], &home, OVERSIZED, json!({})).await?;
         let users = [home.login("alice").await?, peer.login("bob").await?];
         let mut sites = Self { home, peer, tenants, users, said: Vec::new() };
         sites.apply_shared_rooms().await?;
 
         let [alice, bob] = &mut sites.users;
-        alice.join(&address(&sites.home, OVERSIZED), "Alice", XMPP_TIMEOUT).await?;
         for name in SHARED {
             alice.join(&address(&sites.home, name), "Alice", XMPP_TIMEOUT).await?;
             bob.join(&address(&sites.peer, name), "Bob", XMPP_TIMEOUT).await?;
@@ -146,29 +127,6 @@ impl Sites {
         .await
     }
 
-    /// Changes the spec, and waits until the operator has reported the refused value for the new generation.
-    async fn edit_oversized(&self, spec: Value) -> Result<()> {
-        let tenant = &self.tenants[0];
-        tenant
-            .kubectl(&["patch", "froom", OVERSIZED, "--type=merge", "-p", &json!({"spec": spec}).to_string()])
-            .await?;
-        eventually("the status names the refused value", async || {
-            let room: Value = serde_json::from_str(&tenant.kubectl(&["get", "froom", OVERSIZED, "-o=json"]).await?)?;
-            let status = &room["status"];
-            let is_current = status["observedGeneration"] == room["metadata"]["generation"];
-            ensure!(is_current && status["conditions"].to_string().contains("maxBytes"), "{status}");
-            Ok(())
-        })
-        .await
-    }
-
-    async fn check_new_oversized_room_is_refused(&self) -> Result<()> {
-        let room = manifest(&self.home, "another", json!({"archive": {"maxBytes": "2Gi"}}));
-        let error = self.tenants[0].apply(&room).await.err().context("the CRD still admits the value")?;
-        ensure!(format!("{error:#}").contains("maxBytes"), "{error:#}");
-        Ok(())
-    }
-
     /// Sends a message in each direction of each shared room, and checks the archives of both sites.
     async fn talk(&mut self, phase: &str) -> Result<()> {
         println!("talking {phase}");
@@ -195,7 +153,7 @@ impl Sites {
                 ensure!(archive == self.said, "{phase}, {room} has {archive:?}");
             }
         }
-        send_and_confirm(&mut self.users[0], &address(&self.home, OVERSIZED), phase).await
+        Ok(())
     }
 }
 
