@@ -7,6 +7,7 @@
 mod document;
 pub(crate) mod field_schema;
 mod files;
+mod grants;
 mod node;
 mod schema;
 mod split;
@@ -96,6 +97,8 @@ pub struct Manifests {
     /// The configuration objects built from the valid resources. All have generation 1 here. `warren_control::renumber`
     /// later assigns the real generations, by comparing these objects with those in the node's database.
     objects: Vec<Object>,
+    /// What grants access in the services and rooms that could not be parsed.
+    salvaged: Declared,
 }
 
 impl Manifests {
@@ -223,6 +226,9 @@ pub fn parse(files: &[(PathBuf, Vec<u8>)]) -> Manifests {
                 let mut discarded = Declared::default();
                 let into = if first.is_some() { &mut discarded } else { &mut manifests.declared };
                 let mut faults = document::read(&node, into);
+                if let Some(resource) = named.as_ref().filter(|_| !faults.is_empty() && first.is_none()) {
+                    grants::salvage(&node.to_json(), resource, &mut manifests.salvaged);
+                }
                 faults.extend(text::truncated_values(&node, &lines));
                 match (first, named) {
                     (Some(first), _) => faults.push(duplicate_object(&node, first)),

@@ -35,6 +35,11 @@ impl Secrets {
         self.0.remove(&(namespace.to_owned(), name.to_owned()));
     }
 
+    /// Whether the Secret `name` exists in `namespace`.
+    pub(crate) fn contains(&self, namespace: &str, name: &str) -> bool {
+        self.0.contains_key(&(namespace.to_owned(), name.to_owned()))
+    }
+
     /// Returns the value that `reference` selects in `namespace`, if it exists.
     pub fn get(&self, namespace: &str, reference: &SecretKeyRef) -> Option<&[u8]> {
         self.0.get(&(namespace.to_owned(), reference.name.clone()))?.values.get(&reference.key).map(Vec::as_slice)

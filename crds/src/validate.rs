@@ -11,6 +11,7 @@ mod common;
 mod deprecated;
 mod equal_sites;
 mod files;
+mod grants;
 mod link;
 mod notifications;
 mod pairing;
@@ -42,6 +43,7 @@ use crate::service::MucService;
 
 pub use accounts::{account_line, is_group_name};
 pub use clients::public_url;
+pub use grants::{room_grants, service_grants};
 pub use room_list::{Localparts, RoomListCheck};
 pub use service::database;
 pub(crate) use service::kubernetes_only_fields;

@@ -6,6 +6,7 @@
 pub mod apply;
 pub mod listener;
 pub(crate) mod reload;
+pub(crate) mod restrict;
 
 use std::fmt;
 use std::sync::Arc;

@@ -7,7 +7,7 @@ use std::fmt::Debug;
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
+use kube::api::{DeleteParams, ListParams, Patch, PatchParams, PostParams};
 use kube::core::NamespaceResourceScope;
 use kube::runtime::events::{Event, Recorder, Reporter};
 use kube::{Api, Client, Resource};
@@ -231,6 +231,24 @@ impl Writer {
         let parameters = PostParams { field_manager: Some(NAME.to_owned()), ..PostParams::default() };
         self.send_as_leader("child", self.api::<K>(namespace).create(&parameters, &object)).await?;
         Ok(())
+    }
+
+    /// Lists the metadata of the objects that `parameters` select.
+    ///
+    /// # Errors
+    /// [`WriteError`].
+    pub async fn list_metadata<K>(
+        &self,
+        namespace: &str,
+        parameters: &ListParams,
+    ) -> Result<Vec<ObjectMeta>, WriteError>
+    where
+        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
+        K::DynamicType: Default,
+    {
+        let api: Api<K> = self.api(namespace);
+        let list = timeout(REQUEST_TIMEOUT, api.list_metadata(parameters)).await.map_err(|_| WriteError::Timeout)??;
+        Ok(list.into_iter().map(|object| object.metadata).collect())
     }
 
     /// Deletes a child object. Succeeds if the object does not exist.

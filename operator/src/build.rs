@@ -5,17 +5,19 @@ mod plan;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jid::{BareJid, DomainPart};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::core::error_boundary::InvalidObject;
 use kube::{Resource, ResourceExt};
 use warren_crds::status::LinkDirection;
+use warren_crds::validate::{room_grants, service_grants};
 use warren_crds::{FederatedRoom, MucService, Reason, Validated};
-use warren_model::{Generation, Object, ObjectKind, ObjectName};
+use warren_model::grants::{Grants, ServiceGrants};
+use warren_model::{Body, Generation, Object, ObjectKind, ObjectName};
 
-use crate::dereference::{Pem, Snapshot};
+use crate::dereference::{Pem, Snapshot, room_secrets};
 use crate::validate::{Findings, Refusal, sanitise_message};
 use crate::webhooks::{self, WebhookSecret};
 use crate::workload::{Child, PodDefaults, SecretHashes, certificate_name, children, selector_text};
@@ -43,6 +45,8 @@ pub struct Item {
     pub verdict: Verdict,
     /// The validation warnings, one per line. Empty if there are none.
     pub warnings: String,
+    /// The access that a service or a room grants, whatever its verdict. `None` if it failed to deserialise.
+    pub grants: Option<Box<Grants>>,
     /// The data that is specific to the object's kind.
     pub details: Details,
 }
@@ -91,6 +95,8 @@ pub enum Details {
         reservation: Option<BareJid>,
         /// The Secrets to generate.
         webhook_secrets: Vec<WebhookSecret>,
+        /// The names of all Secrets that the spec uses. `None` if the room failed to deserialise.
+        used_secrets: Option<BTreeSet<String>>,
     },
 }
 
@@ -180,7 +186,14 @@ pub fn build_sites(
             tls,
             requires_tls: certificate.is_some(),
         };
-        items.push(Item { services: vec![key], details, ..item });
+        let grants = match &item.verdict {
+            // This avoids hashing the accounts' passwords a second time.
+            Verdict::Accepted(object) if let Body::Service(config) = &object.body => {
+                Grants::Service(ServiceGrants::of(config))
+            }
+            _ => service_grants(service, &declared.secrets, is_unread(snapshot, &key.0)),
+        };
+        items.push(Item { services: vec![key], grants: Some(Box::new(grants)), details, ..item });
     }
     items
 }
@@ -217,8 +230,10 @@ pub fn build_rooms<'a>(
             url: web.map(|(address, base)| format!("{base}/chat#room={}", webhooks::escaped(address.as_str()))),
             reservation: claim.and_then(|(address, is_oldest)| is_oldest.then(|| address.clone())),
             webhook_secrets,
+            used_secrets: Some(room_secrets(room).into_iter().map(|(_, name)| name).collect()),
         };
-        Item { services: service.map(|_| key).into_iter().collect(), details, ..item }
+        let grants = Some(Box::new(room_grants(room, secrets, is_unread(snapshot, &item.name.namespace))));
+        Item { services: service.map(|_| key).into_iter().collect(), grants, details, ..item }
     };
     rooms.iter().map(build).collect()
 }
@@ -228,12 +243,21 @@ pub fn unreadable_item(name: ObjectName, invalid: &InvalidObject) -> Item {
     let message = format!("cannot parse the object: {}; correct it, or upgrade the operator", invalid.error);
     let refusal = Refusal { reason: Reason::InvalidObject.to_string(), message: sanitise_message(&message) };
     let details = match name.kind {
-        ObjectKind::FederatedRoom => {
-            Details::Room { jid: None, peers: Vec::new(), url: None, reservation: None, webhook_secrets: Vec::new() }
-        }
+        ObjectKind::FederatedRoom => Details::Room {
+            jid: None,
+            peers: Vec::new(),
+            url: None,
+            reservation: None,
+            webhook_secrets: Vec::new(),
+            used_secrets: None,
+        },
         _ => Details::Peer,
     };
     Item { details, ..item(name, &invalid.metadata, Verdict::Refused(refusal)) }
+}
+
+fn is_unread(snapshot: &Snapshot, namespace: &str) -> impl Fn(&str) -> bool {
+    move |secret| snapshot.is_pending(&(namespace.to_owned(), secret.to_owned()))
 }
 
 fn services_in(snapshot: &Snapshot, namespace: &str) -> impl Iterator<Item = ServiceKey> {
@@ -260,6 +284,7 @@ fn item(name: ObjectName, meta: &ObjectMeta, verdict: Verdict) -> Item {
         services: Vec::new(),
         verdict,
         warnings: String::new(),
+        grants: None,
         details: Details::Peer,
     }
 }
@@ -284,7 +309,7 @@ pub fn service_of(room: &FederatedRoom) -> ServiceKey {
 fn jid(verdict: &Verdict) -> Option<String> {
     match verdict {
         Verdict::Accepted(object) => match &object.body {
-            warren_model::Body::Room { jid, .. } => Some(jid.to_string()),
+            Body::Room { jid, .. } => Some(jid.to_string()),
             _ => None,
         },
         _ => None,

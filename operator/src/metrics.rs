@@ -133,8 +133,8 @@ impl Metrics {
     fn expose_zeros(&self) {
         for (family, values) in [
             (&self.writes, &["child", "event", "finalizer", "lease", "status"][..]),
-            (&self.calls, &["apply", "remove"]),
-            (&self.failures, &["apply", "reconcile", "remove"]),
+            (&self.calls, &["apply", "remove", "restrict"]),
+            (&self.failures, &["apply", "reconcile", "remove", "restrict"]),
         ] {
             for what in values {
                 drop(family.get_or_create(&Labels { what }));

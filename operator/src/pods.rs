@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, timeout};
 use warren_control::grpc::Client;
 use warren_control::{ApplyOutcome, CallError, RoomDeletion};
+use warren_model::grants::Grants;
 use warren_model::{Object, ObjectName};
 
 use crate::build::ServiceKey;
@@ -193,6 +194,22 @@ impl Pods {
         let response = self.call(service, async |client| client.remove(name, uid, deletion).await).await?;
         if response.is_ok() {
             self.record_ack(service, name, None);
+        }
+        Some(response)
+    }
+
+    /// Restricts the pods' version of an object to `grants`. Returns `None` if no pod is reachable.
+    pub async fn restrict(
+        &self,
+        service: &ServiceKey,
+        name: &ObjectName,
+        grants: &Grants,
+    ) -> Option<Result<bool, CallError>> {
+        let response = self.call(service, async |client| client.restrict(name, grants).await).await?;
+        if response != Ok(false)
+            && let Some(connection) = self.lock().get_mut(service)
+        {
+            connection.inventory.record_restriction(name);
         }
         Some(response)
     }

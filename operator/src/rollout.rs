@@ -219,6 +219,7 @@ mod tests {
                 services: vec![],
                 verdict,
                 warnings: String::new(),
+                grants: None,
                 details: Details::Peer,
             }
         };

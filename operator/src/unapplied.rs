@@ -1,7 +1,7 @@
-//! Handles a FederatedRoom whose current version the pods do not have, because it is refused, paused or held back.
+//! Handles a resource whose current version the pods do not have, because it is refused, paused or held back.
 //!
-//! The pods normally keep its last valid version. But they must not keep one that has lost its permission. If they
-//! have no version, the address must stay unused.
+//! The pods normally keep its last valid version. But they must not keep one that has lost its permission, nor any
+//! access that the resource no longer grants. If they have no version of a room, its address must stay unused.
 
 use warren_control::{Refusal as NodeRefusal, RoomDeletion};
 use warren_crds::Reason;
@@ -10,12 +10,35 @@ use warren_model::{Generation, Object, ObjectName};
 use crate::apply::{self, Programmed, service_name};
 use crate::build::{Details, Item};
 use crate::engine::Context;
-use crate::error::ReconcileError;
+use crate::error::{ReconcileError, Wait};
 use crate::removal;
 use crate::validate::Refusal;
 
-/// Removes what the pods must not keep for the room `item`, and reserves its address.
+/// Removes what the pods must not keep for `item`, and reserves the address of a room.
 pub async fn maintain(ctx: &Context, item: &Item) -> Result<(), ReconcileError> {
+    let restricted = restrict(ctx, item).await;
+    maintain_address(ctx, item).await.and(restricted)
+}
+
+/// Ends the access that the pods' version of `item` has beyond what its resource and its Secrets grant now.
+async fn restrict(ctx: &Context, item: &Item) -> Result<(), ReconcileError> {
+    let Some(grants) = &item.grants else { return Ok(()) };
+    for (service, uid) in ctx.pods.holders(&item.name) {
+        if uid != item.uid || ctx.pods.lacks(&service, &item.name, &uid, Generation(1)) {
+            continue;
+        }
+        let Some(response) = ctx.pods.restrict(&service, &item.name, grants).await else { continue };
+        ctx.metrics.record_call("restrict");
+        if let Err(failed) = response {
+            ctx.metrics.record_failure("restrict");
+            tracing::warn!(object = %item.name, %failed, "cannot end the access that an object no longer grants");
+            return Err(Wait::Acknowledgement.into());
+        }
+    }
+    Ok(())
+}
+
+async fn maintain_address(ctx: &Context, item: &Item) -> Result<(), ReconcileError> {
     let Details::Room { reservation, .. } = &item.details else { return Ok(()) };
     withdraw_unpermitted(ctx, &item.name, reservation.is_some()).await?;
     let (Some(jid), [service]) = (reservation, &item.services[..]) else { return Ok(()) };

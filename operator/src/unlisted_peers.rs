@@ -90,6 +90,7 @@ mod tests {
             services: vec![("chat".to_owned(), "rooms".to_owned())],
             verdict: Verdict::Accepted(Box::new(object)),
             warnings: String::new(),
+            grants: None,
             details: Details::Peer,
         }
     }
@@ -131,6 +132,7 @@ mod tests {
                 url: None,
                 reservation: None,
                 webhook_secrets: Vec::new(),
+                used_secrets: None,
                 peers: vec![named],
             },
             ..ship.clone()

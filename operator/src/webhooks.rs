@@ -1,7 +1,12 @@
 //! Generates the Secrets of webhooks that have `generateSecret`.
 //!
 //! Such a Secret has no owner reference, so its token survives a deletion and re-apply of the room. Once it exists,
-//! validation reads it like any other Secret.
+//! validation reads it like any other Secret. When the room no longer has the webhook, the operator empties the
+//! Secret, so that a later webhook of that name gets a new token.
+
+mod index;
+
+use std::collections::BTreeSet;
 
 use jid::BareJid;
 use k8s_openapi::ByteString;
@@ -11,6 +16,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_e
 use serde_json::{Value, json};
 use warren_crds::FederatedRoom;
 use warren_crds::types::SecretKeyRef;
+use warren_model::ObjectName;
 
 use crate::NAME;
 use crate::api::WriteError;
@@ -18,7 +24,9 @@ use crate::build::{Details, Item};
 use crate::conditions::names as n;
 use crate::engine::Context;
 use crate::validate::{Refusal, sanitise_message};
-use crate::workload::inherited_metadata;
+use crate::workload::{InheritedMetadata, inherited_metadata};
+
+pub(crate) use self::index::SecretIndex;
 
 /// Marks a generated Secret. The value is `RESOURCE/WEBHOOK`, because two such pairs can give the same name.
 const ANNOTATION: &str = "warren.chat/webhook";
@@ -62,17 +70,21 @@ pub fn secrets(room: &FederatedRoom, jid: &BareJid, public_url: &str) -> Vec<Web
         .collect()
 }
 
-/// Creates or updates the Secrets of the room `item`. Returns why the room cannot be applied, if that fails.
+/// Creates, updates or empties the Secrets of the room `item`. Returns why the room cannot be applied, if that fails.
 pub async fn ensure(ctx: &Context, item: &Item) -> Result<(), Refusal> {
-    let Details::Room { webhook_secrets, .. } = &item.details else { return Ok(()) };
+    let Details::Room { webhook_secrets, used_secrets: Some(used), .. } = &item.details else { return Ok(()) };
     let namespace = &item.name.namespace;
+    let refusal = |reason: &str, message: String| Refusal {
+        reason: reason.to_owned(),
+        message: sanitise_message(&format!("spec.webhooks: {message}")),
+    };
+    if let Err(error) = empty_unused(ctx, &item.name, used).await {
+        let message = format!("cannot end the tokens of removed webhooks: {}; retrying", error.user_message());
+        return Err(refusal(n::APPLY_FAILED, message));
+    }
     for wanted in webhook_secrets {
         let name = &wanted.token.name;
         let Some(existing) = ctx.secret(&(namespace.clone(), name.clone())) else { continue };
-        let refusal = |reason: &str, message: String| Refusal {
-            reason: reason.to_owned(),
-            message: sanitise_message(&format!("spec.webhooks: {message}")),
-        };
         if existing.as_ref().is_some_and(|secret| !wanted.is_same_webhook(secret)) {
             let remedy = "delete it, rename the webhook, or use tokenSecretRef";
             return Err(refusal(
@@ -80,6 +92,7 @@ pub async fn ensure(ctx: &Context, item: &Item) -> Result<(), Refusal> {
                 format!("Secret {name} exists and was not generated for it; {remedy}"),
             ));
         }
+        ctx.webhook_secrets.insert(&item.name, name).await;
         match wanted.write(ctx, namespace, existing.as_deref()).await {
             // After a conflict, the watch delivers the other write, which queues the room again.
             Err(error) if !error.is_conflict() => {
@@ -88,6 +101,17 @@ pub async fn ensure(ctx: &Context, item: &Item) -> Result<(), Refusal> {
             }
             _ => {}
         }
+    }
+    Ok(())
+}
+
+/// Removes the tokens that were generated for `room` and are not in a `used` Secret.
+async fn empty_unused(ctx: &Context, room: &ObjectName, used: &BTreeSet<String>) -> Result<(), WriteError> {
+    for name in ctx.webhook_secrets.of_room(&ctx.writer, room).await?.difference(used) {
+        if index::is_generated_for(&ctx.writer, room, name).await? {
+            ctx.writer.patch_child::<Secret>(&room.namespace, name, &json!({"data": null})).await?;
+        }
+        ctx.webhook_secrets.remove(room, name).await;
     }
     Ok(())
 }
@@ -109,11 +133,16 @@ impl WebhookSecret {
             "urlWithoutToken": bytes(&self.url_without_token),
         }});
         let Some(existing) = existing else { return ctx.writer.create::<Secret>(namespace, &body).await };
+        let InheritedMetadata { labels, annotations } = inherited_metadata(&existing.metadata);
+        for (field, entries) in [("labels", labels), ("annotations", annotations)] {
+            for key in entries.keys().filter(|key| self.metadata[field][key].is_null()) {
+                body["metadata"][field][key] = Value::Null;
+            }
+        }
         if !contains(&json!(existing), &body) {
-            // These fail the write if the Secret has been changed or deleted since, instead of restoring its token.
-            body["metadata"]["uid"] = json!(existing.uid());
+            // This fails the write if the Secret has been changed or replaced since, instead of restoring its token.
             body["metadata"]["resourceVersion"] = json!(existing.resource_version());
-            ctx.writer.apply_child::<Secret>(namespace, &self.token.name, &body).await?;
+            ctx.writer.patch_child::<Secret>(namespace, &self.token.name, &body).await?;
         }
         Ok(())
     }
@@ -125,7 +154,7 @@ fn new_token() -> Result<String, WriteError> {
     Ok(bytes.map(|byte| format!("{byte:02x}")).concat())
 }
 
-/// Whether `actual` has every field of `wanted`.
+/// Whether the merge patch `wanted` would leave `actual` unchanged.
 fn contains(actual: &Value, wanted: &Value) -> bool {
     match wanted.as_object() {
         Some(fields) => fields.iter().all(|(name, value)| contains(&actual[name], value)),

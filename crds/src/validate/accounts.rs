@@ -140,6 +140,13 @@ pub(super) fn resolve(
     accounts
 }
 
+/// Whether `value` can be read as a list of accounts, even if some of its lines are invalid.
+pub(super) fn is_list(value: &[u8]) -> bool {
+    let (text, _, is_damaged) = encoding_rs::UTF_8.decode(value);
+    let entries = text.split(['\n', '\r']).filter(|line| line.contains(':') && !line.trim_start().starts_with('#'));
+    !is_damaged && (1..=MAX_ACCOUNTS).contains(&entries.count())
+}
+
 /// Parses `name:password` or `name(group,group):password`, where the password may be a hash. `salt` returns the salt
 /// for an account's name. The error holds the problem and the remedy.
 fn parse_line(line: &str, salt: impl Fn(&str) -> Vec<u8>) -> Result<Line, (&'static str, &'static str)> {

@@ -253,7 +253,7 @@ pub(super) fn room(
     }
 }
 
-fn groups(entries: &[GroupEntry], finding: &mut Findings) -> BTreeMap<Box<str>, Affiliation> {
+pub(super) fn groups(entries: &[GroupEntry], finding: &mut Findings) -> BTreeMap<Box<str>, Affiliation> {
     let mut groups = BTreeMap::new();
     for (i, GroupEntry { name, affiliation }) in entries.iter().enumerate() {
         let field = format!("spec.groups[{i}].name");
@@ -287,23 +287,28 @@ fn webhooks(
             finding.refuse(field("nick"), Reason::InvalidObject, format!("{given:?} is not a nickname"), remedy);
         }
         let token = webhook_token(room, i, host, secrets, finding);
-        if token
-            .as_ref()
-            .is_some_and(|token| token.len() < MIN_TOKEN_CHARS || !token.bytes().all(|b| b.is_ascii_graphic()))
-        {
+        if token.as_deref().is_some_and(|token| !is_strong_token(token)) {
             let message = format!("the token must have at least {MIN_TOKEN_CHARS} ASCII characters, and no spaces");
             let remedy = "generate one with `openssl rand -hex 24`";
             finding.refuse(field("tokenSecretRef.key"), Reason::InvalidObject, message, remedy);
         }
         let urgent = urgent_posts(&field("urgent"), spec, finding);
         let (Some(nick), Some(token)) = (nick, token) else { continue };
-        let webhook = Webhook { nick: nick.as_str().into(), token_sha256: Sha256::digest(token).into(), urgent };
+        let webhook = Webhook { nick: nick.as_str().into(), token_sha256: token_hash(&token), urgent };
         if webhooks.insert(spec.name.as_str().into(), webhook).is_some() {
             let message = format!("{} is listed twice", spec.name);
             finding.refuse(field("name"), Reason::InvalidObject, message, "rename one of them");
         }
     }
     webhooks
+}
+
+pub(super) fn is_strong_token(token: &str) -> bool {
+    token.len() >= MIN_TOKEN_CHARS && token.bytes().all(|b| b.is_ascii_graphic())
+}
+
+pub(super) fn token_hash(token: &str) -> [u8; 32] {
+    Sha256::digest(token).into()
 }
 
 fn webhook_token(

@@ -259,6 +259,7 @@ async fn start_node(
         &args.tls,
         args.member.name(),
         control.clone(),
+        args.store.clone(),
         incarnation,
         api.control_routes(),
     )?;

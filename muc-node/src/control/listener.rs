@@ -9,13 +9,16 @@ use tokio::sync::oneshot;
 use warren_admin::grpc::Routes;
 use warren_control::grpc::{Handler, Page, serve};
 use warren_control::{Applied, ApplyOutcome, CallError, Change, RoomDeletion};
+use warren_model::grants::Grants;
 use warren_model::{Object, ObjectName};
 use warren_node::Outcome;
 use warren_tls::ServerSide;
 
 use super::Control;
+use super::restrict::restrict;
 use crate::args::TlsArgs;
 use crate::listener_thread;
+use crate::store::StoreUrl;
 
 /// The flags of the control listener.
 #[derive(Clone, Debug, Args)]
@@ -59,13 +62,14 @@ pub fn start(
     tls: &TlsArgs,
     node: &str,
     control: Control,
+    store: StoreUrl,
     incarnation: u64,
     routes: Routes,
 ) -> anyhow::Result<Option<ListenerGuard>> {
     let Some(addr) = args.control else { return Ok(None) };
     let security = args.security(addr, tls)?;
     let (stop, stopped) = oneshot::channel::<()>();
-    let (handler, node) = (Arc::new(ControlHandler { control, routes }), node.to_owned());
+    let (handler, node) = (Arc::new(ControlHandler { control, store, routes }), node.to_owned());
     let bound = listener_thread::spawn("control", addr, "set --control to another address", async move |listener| {
         let stopped = async { drop(stopped.await) };
         if let Err(error) = serve(listener, security, handler, node, incarnation, stopped).await {
@@ -80,6 +84,7 @@ pub fn start(
 /// forwards the call to it.
 struct ControlHandler {
     control: Control,
+    store: StoreUrl,
     routes: Routes,
 }
 
@@ -103,6 +108,13 @@ impl Handler for ControlHandler {
             Outcome::Done(applied) => Ok(applied != Applied::Unchanged),
             Outcome::Refused(refusal) => Err(CallError::Protocol(refusal.message)),
             Outcome::Failed(why) => Err(CallError::Unavailable(why)),
+        }
+    }
+
+    async fn restrict(&self, name: ObjectName, grants: Grants) -> Result<bool, CallError> {
+        match restrict(&self.control, &self.store, [(name, grants)].into()).await {
+            Ok(changed) => Ok(!changed.is_empty()),
+            Err(error) => Err(CallError::Unavailable(format!("{error:#}"))),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Tests of reloading the manifests on SIGHUP, while rooms are in use.
 
+mod revocation;
 mod safeguards;
 
 use std::time::Duration;

@@ -21,6 +21,7 @@ use crate::queue::{Priority, Queue, Workers};
 use crate::rollout;
 use crate::secrets::{SecretName, SecretWatches};
 use crate::stores::{Stores, Watches};
+use crate::webhooks::SecretIndex;
 
 /// The limits on concurrent calls that apply objects to pods. A node stores concurrent calls in one commit.
 const APPLY_WORKERS: Workers = Workers { total: 64, per_namespace: 16 };
@@ -42,6 +43,7 @@ pub struct Context {
     /// The results of earlier reconciliations.
     pub(crate) objects: Objects,
     pub(crate) node_health: NodeHealth,
+    pub(crate) webhook_secrets: SecretIndex,
     pub(super) settings: Settings,
     /// The objects to apply.
     pub(super) applies: Queue,
@@ -79,6 +81,7 @@ impl Context {
             pods: Pods::new(events),
             metrics,
             objects: Objects::default(),
+            webhook_secrets: SecretIndex::default(),
             settings,
             plan: RwLock::default(),
         }

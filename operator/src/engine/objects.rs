@@ -177,6 +177,7 @@ mod tests {
             services: Vec::new(),
             verdict: Verdict::Waiting,
             warnings: String::new(),
+            grants: None,
             details: Details::Peer,
         }
     }

@@ -8,7 +8,7 @@ use kube::runtime::reflector::{Lookup, ObjectRef};
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 use warren_crds::status::RoomCounts;
-use warren_crds::{FederatedRoom, FederationPeer, MucService};
+use warren_crds::{FederatedRoom, FederationPeer, MucService, Reason};
 use warren_model::{Body, Generation, ObjectKind, ObjectName};
 
 use super::objects::Outcome;
@@ -138,7 +138,19 @@ async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<Predecessor, Recon
         ctx.requeue(&item, DEPENDENCY_POLL_INTERVAL);
         return Ok(predecessor);
     }
-    let maintained = if programmed == Programmed::Yes { Ok(()) } else { unapplied::maintain(ctx, &item).await };
+    let maintained = if programmed == Programmed::Yes {
+        Ok(())
+    } else if matches!(&item.verdict, Verdict::Refused(refusal) if refusal.reason == Reason::SecretNotFound.as_str())
+        && item.name.kind == ObjectKind::MucService
+        && ctx.objects.time_waiting(&item) < DEPENDENCY_GRACE_PERIOD
+    {
+        // The accounts' Secret may have been deleted only to be created again. An ended account loses its logins and
+        // its notifications.
+        ctx.requeue(&item, DEPENDENCY_GRACE_PERIOD);
+        Ok(())
+    } else {
+        unapplied::maintain(ctx, &item).await
+    };
     let conflict = unapplied::address_conflict(&item, &programmed);
     let outcome = Outcome {
         programmed: if conflict.is_some() { Programmed::Skipped } else { programmed.clone() },

@@ -10,6 +10,8 @@ pub(super) struct Inventory {
     reports: BTreeMap<ObjectName, ObjectReport>,
     /// The uid, generation and digest of each object that the pods have acknowledged.
     acked: HashMap<ObjectName, (String, Generation, String)>,
+    /// The objects that may have been restricted since their acknowledgement. A report can predate that.
+    restricted: HashSet<ObjectName>,
     /// The uid of each room that has been both declared and in the pods during the current connection.
     witnessed: HashMap<ObjectName, String>,
     /// The rooms whose desired version the pods had stored when `count_current_rooms` last ran.
@@ -36,8 +38,15 @@ impl Inventory {
     /// Records that the pods have stored `object`.
     pub fn record_ack(&mut self, object: &Object) {
         self.acked.insert(object.name.clone(), (object.uid.clone(), object.generation, object.digest.clone()));
+        self.restricted.remove(&object.name);
         self.invalidate(&object.name);
         self.witness(object);
+    }
+
+    /// Records that the pods' version of an object may now differ from every version of its resource.
+    pub fn record_restriction(&mut self, name: &ObjectName) {
+        self.restricted.insert(name.clone());
+        self.invalidate(name);
     }
 
     /// Records that the pods have the declared `object`. Only rooms that a deletion would destroy are of interest.
@@ -56,6 +65,7 @@ impl Inventory {
     pub fn remove(&mut self, name: &ObjectName) {
         self.reports.remove(name);
         self.acked.remove(name);
+        self.restricted.remove(name);
         self.witnessed.remove(name);
         self.current_rooms.remove(name);
         self.uncounted_rooms.remove(name);
@@ -125,7 +135,8 @@ impl Inventory {
         let acked = self.acked.get(&object.name).filter(|(uid, ..)| *uid == object.uid);
         let acked = acked.map(|(_, generation, digest)| (*generation, digest));
         let reported = self.report(object).map(|report| (report.generation, &report.digest));
-        acked.into_iter().chain(reported).any(|version| version == (object.generation, &object.digest))
+        !self.restricted.contains(&object.name)
+            && acked.into_iter().chain(reported).any(|version| version == (object.generation, &object.digest))
     }
 
     /// Counts the rooms whose `desired` version the pods have stored. It looks up only the rooms that have changed since

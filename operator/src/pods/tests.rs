@@ -8,6 +8,7 @@ use tokio::time::sleep;
 use warren_control::grpc::tls::ServerSide;
 use warren_control::grpc::{Handler, Page, serve};
 use warren_control::{Applied, ObjectReport};
+use warren_model::grants::Grants;
 use warren_model::{Body, Generation, ObjectKind, PeerConfig, Shard, Vouch};
 
 use super::endpoint::choose;
@@ -73,6 +74,9 @@ impl Handler for Pod {
     }
     async fn remove(&self, _: ObjectName, _: String, _: RoomDeletion) -> Result<bool, CallError> {
         Ok(true)
+    }
+    async fn restrict(&self, _: ObjectName, _: Grants) -> Result<bool, CallError> {
+        Ok(false)
     }
     async fn page(&self, _: Option<ObjectName>, _: usize) -> Result<Page, CallError> {
         let report = ObjectReport {

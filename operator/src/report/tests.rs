@@ -42,10 +42,12 @@ fn room(required: bool) -> Item {
             body: Body::Room { jid: jid.parse().unwrap(), config: RoomConfig::default(), destroy_on_delete: false },
         })),
         warnings: String::new(),
+        grants: None,
         details: Details::Room {
             url: None,
             reservation: None,
             webhook_secrets: Vec::new(),
+            used_secrets: None,
             jid: Some(jid),
             peers: vec![PeerOfRoom {
                 name: "denmark".to_owned(),
@@ -332,6 +334,7 @@ fn worst_case_status_is_under_16_kib() {
         url: None,
         reservation: None,
         webhook_secrets: Vec::new(),
+        used_secrets: None,
         jid: Some("x".repeat(2000)),
         peers: (0..32).map(peer).collect(),
     };

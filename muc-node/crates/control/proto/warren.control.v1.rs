@@ -135,6 +135,20 @@ pub struct RemoveResponse {
     pub removed: bool,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestrictRequest {
+    #[prost(message, optional, tag = "1")]
+    pub name: ::core::option::Option<Name>,
+    /// The grants as JSON.
+    #[prost(bytes = "vec", tag = "2")]
+    pub grants: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RestrictResponse {
+    /// Whether the stored version has changed. It then has a digest that no resource has.
+    #[prost(bool, tag = "1")]
+    pub changed: bool,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ListRequest {
     /// The shards to list, each from 0 to 4095. An empty list selects all shards.
     #[prost(uint32, repeated, tag = "1")]
@@ -492,6 +506,32 @@ pub mod control_client {
                 .insert(GrpcMethod::new("warren.control.v1.Control", "Remove"));
             self.inner.unary(req, path, codec).await
         }
+        /// Removes from the stored version of an object the access that its resource no longer grants. Succeeds even if the
+        /// object does not exist.
+        pub async fn restrict(
+            &mut self,
+            request: impl tonic::IntoRequest<super::RestrictRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestrictResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/warren.control.v1.Control/Restrict",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("warren.control.v1.Control", "Restrict"));
+            self.inner.unary(req, path, codec).await
+        }
         /// Streams the applied objects in chunks, so that a new client can compare them with the desired state.
         pub async fn list(
             &mut self,
@@ -567,6 +607,15 @@ pub mod control_server {
             &self,
             request: tonic::Request<super::RemoveRequest>,
         ) -> std::result::Result<tonic::Response<super::RemoveResponse>, tonic::Status>;
+        /// Removes from the stored version of an object the access that its resource no longer grants. Succeeds even if the
+        /// object does not exist.
+        async fn restrict(
+            &self,
+            request: tonic::Request<super::RestrictRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::RestrictResponse>,
+            tonic::Status,
+        >;
         /// Server streaming response type for the List method.
         type ListStream: tonic::codegen::tokio_stream::Stream<
                 Item = std::result::Result<super::ListResponse, tonic::Status>,
@@ -740,6 +789,49 @@ pub mod control_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = RemoveSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/warren.control.v1.Control/Restrict" => {
+                    #[allow(non_camel_case_types)]
+                    struct RestrictSvc<T: Control>(pub Arc<T>);
+                    impl<T: Control> tonic::server::UnaryService<super::RestrictRequest>
+                    for RestrictSvc<T> {
+                        type Response = super::RestrictResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RestrictRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Control>::restrict(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RestrictSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

@@ -17,6 +17,7 @@ pub mod defaults;
 pub mod fault;
 pub mod files;
 pub mod gcra;
+pub mod grants;
 pub mod groups;
 pub mod ids;
 pub mod limits;

@@ -80,6 +80,15 @@ impl Object {
         Self { name, uid, generation: Generation(0), digest: "reservation".to_owned(), body }
     }
 
+    /// The beginning of the digest of a version that [`Grants`](crate::grants::Grants) have restricted. No resource has
+    /// such a digest, so its next valid version always replaces that one.
+    pub const RESTRICTED_PREFIX: &str = "restricted-";
+
+    /// Whether this is a stored version from which only access has been removed.
+    pub fn is_restricted(&self) -> bool {
+        self.digest.starts_with(Self::RESTRICTED_PREFIX)
+    }
+
     /// Whether [`Self::reservation`] has made this object.
     pub fn is_reservation(&self) -> bool {
         matches!(&self.body, Body::Room { config, .. } if config.claim == AddressClaim::Reservation)

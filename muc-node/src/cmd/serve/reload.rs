@@ -6,11 +6,13 @@ use std::path::PathBuf;
 use anyhow::{anyhow, bail};
 use tokio::signal::unix::Signal;
 use warren_control::Registry;
+use warren_model::ObjectKind;
 
 use super::{blocking, poll_when_woken};
 use crate::control::Control;
 use crate::control::apply::{self, DepthArgs, DesiredState, Plan, Review};
 use crate::control::reload::Reloaded;
+use crate::control::restrict::restrict;
 use crate::driver::{Driver, Fatal};
 use crate::store::StoreUrl;
 
@@ -42,12 +44,25 @@ impl Source {
         let changes = plan.steps.iter().map(ToString::to_string).collect();
         Ok((plan, Reloaded { changes, warnings, weak_passwords }))
     }
+
+    /// Ends the access that the manifests no longer grant, after they have been refused.
+    async fn end_revoked_access(self, control: &Control) -> anyhow::Result<()> {
+        let rooms: Vec<_> = control
+            .run(|driver| {
+                let names = driver.node().registry().objects().map(|object| &object.name);
+                names.filter(|name| name.kind == ObjectKind::FederatedRoom).cloned().collect()
+            })
+            .await?;
+        let Self { manifests, depth, store } = self;
+        let grants = blocking(move || Ok(depth.read(&manifests).grants(rooms))).await?;
+        restrict(control, &store, grants).await.map(drop)
+    }
 }
 
 /// Runs the event loop, and applies the manifests after each SIGHUP and each call of `reload`.
 ///
 /// # Errors
-/// Only if the event loop fails. A refused reload is logged and changes nothing.
+/// Only if the event loop fails. A refused reload is logged, and only ends the access that the manifests have revoked.
 pub async fn run_with_reloads(
     driver: &mut Driver,
     control: &Control,
@@ -75,9 +90,18 @@ pub async fn run_with_reloads(
         tracing::info!(manifests = %source.manifests.display(), "{trigger}: reloading the manifests");
         let applied = driver.node().registry().clone();
         let domain = driver.node().domain().to_owned();
+        let planned = source.clone();
         let reload = async {
-            let (plan, reloaded) = blocking(move || source.plan(&applied, &domain)).await?;
-            apply::execute(control, plan.steps).await.map(|()| reloaded)
+            let reloaded = match blocking(move || planned.plan(&applied, &domain)).await {
+                Ok((plan, reloaded)) => apply::execute(control, plan.steps).await.map(|()| reloaded),
+                Err(error) => Err(error),
+            };
+            if reloaded.is_err()
+                && let Err(error) = source.end_revoked_access(control).await
+            {
+                tracing::error!("cannot end the access that the manifests have revoked; reload again: {error:#}");
+            }
+            reloaded
         };
         let reloaded = tokio::select! {
             biased;

@@ -8,6 +8,7 @@ use hyper_util::rt::TokioIo;
 use prost::Message as _;
 use tonic::transport::{Channel, Endpoint, Uri};
 use tonic::{Code, Status};
+use warren_model::grants::Grants;
 use warren_model::{Generation, Object, ObjectName, Shard};
 
 use super::convert::Malformed;
@@ -115,6 +116,17 @@ impl Client {
         let retain_room = deletion == RoomDeletion::Retain;
         let request = proto::RemoveRequest { name: Some(name.into()), uid: uid.to_owned(), retain_room };
         Ok(with_timeout(self.inner.clone().remove(request)).await?.removed)
+    }
+
+    /// Restricts the stored version of an object to `grants`, and returns whether that has changed it.
+    ///
+    /// # Errors
+    /// Returns a [`CallError`] if the outcome is unknown. The call is safe to retry.
+    pub async fn restrict(&self, name: &ObjectName, grants: &Grants) -> Result<bool, CallError> {
+        // Serialisation cannot fail, because all maps have string keys.
+        let grants = serde_json::to_vec(grants).unwrap_or_default();
+        let request = proto::RestrictRequest { name: Some(name.into()), grants };
+        Ok(with_timeout(self.inner.clone().restrict(request)).await?.changed)
     }
 
     /// Lists the name, uid, generation and digest of each applied object in `shards`, or in all shards if it is empty.

@@ -14,6 +14,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::service::Routes;
 use tonic::{Request, Response, Status};
 use warren_model::cluster::NODE_PROTOCOL;
+use warren_model::grants::Grants;
 use warren_model::{Object, ObjectName};
 
 use super::convert::{Malformed, entry, into_chunks};
@@ -48,6 +49,8 @@ pub trait Handler: Send + Sync + 'static {
         uid: String,
         deletion: RoomDeletion,
     ) -> impl Future<Output = Result<bool, CallError>> + Send;
+    /// Restricts the stored version of an object to `grants`, and returns whether that has changed it.
+    fn restrict(&self, name: ObjectName, grants: Grants) -> impl Future<Output = Result<bool, CallError>> + Send;
     /// Returns up to `max` objects that sort after `after`.
     fn page(&self, after: Option<ObjectName>, max: usize) -> impl Future<Output = Result<Page, CallError>> + Send;
     /// Returns the protocol number that the reports state.
@@ -134,6 +137,17 @@ impl<H: Handler> Control for Adapter<H> {
         let name = ObjectName::try_from(name.ok_or_else(|| Malformed("name is missing".to_owned()))?)?;
         let removed = self.handler.remove(name, uid, deletion).await?;
         Ok(Response::new(proto::RemoveResponse { removed }))
+    }
+
+    async fn restrict(
+        &self,
+        request: Request<proto::RestrictRequest>,
+    ) -> Result<Response<proto::RestrictResponse>, Status> {
+        let proto::RestrictRequest { name, grants } = request.into_inner();
+        let name = ObjectName::try_from(name.ok_or_else(|| Malformed("name is missing".to_owned()))?)?;
+        // Omit serde's message, which quotes the input.
+        let grants = serde_json::from_slice(&grants).map_err(|_| Malformed("cannot parse the grants".to_owned()))?;
+        Ok(Response::new(proto::RestrictResponse { changed: self.handler.restrict(name, grants).await? }))
     }
 
     type ListStream = ResponseStream<proto::ListResponse>;

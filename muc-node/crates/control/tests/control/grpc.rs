@@ -15,6 +15,7 @@ use tokio::task::JoinHandle;
 use warren_control::grpc::tls::{ClientSide, Files, ServerSide};
 use warren_control::grpc::{Client, Handler, Page, serve};
 use warren_control::{Applied, ApplyOutcome, CallError, ObjectReport, Registry, RoomDeletion};
+use warren_model::grants::Grants;
 use warren_model::{Address, Body, Generation, Object, ObjectKind, ObjectName, PeerConfig, PeerRooms, Vouch};
 
 #[derive(Default)]
@@ -37,6 +38,10 @@ impl Handler for Node {
 
     async fn remove(&self, name: ObjectName, uid: String, _: RoomDeletion) -> Result<bool, CallError> {
         Ok(self.registry.lock().unwrap().remove(&name, &uid).is_some())
+    }
+
+    async fn restrict(&self, _: ObjectName, _: Grants) -> Result<bool, CallError> {
+        Ok(false)
     }
 
     async fn page(&self, after: Option<ObjectName>, max: usize) -> Result<Page, CallError> {

@@ -59,6 +59,10 @@ impl RoomReview {
         else {
             return review;
         };
+        if object.is_restricted() {
+            // The room must be loaded, so that it tells other sites about the members whom it has lost.
+            return Self { needs_loading: rows.is_some(), ..review };
+        }
         let previous = previous.as_deref().and_then(|previous| match &previous.body {
             Body::Room { config, .. } if !previous.is_reservation() => Some(config),
             _ => None,

@@ -11,6 +11,7 @@ mod losses;
 mod mesh;
 mod protocol;
 mod restarts;
+mod revocation;
 mod roles;
 mod rooms;
 mod scale;

@@ -13,6 +13,7 @@ use warren_cluster::eventually;
 use warren_control::grpc::tls::ServerSide;
 use warren_control::grpc::{Handler, Page, serve};
 use warren_control::{Applied, ApplyOutcome, CallError, RoomDeletion};
+use warren_model::grants::Grants;
 use warren_model::{Object, ObjectName};
 use warren_test_postgres::Server;
 use warren_testkit::acceptor::Acceptor;
@@ -34,6 +35,10 @@ impl Handler for EarlierNode {
     async fn remove(&self, _: ObjectName, _: String, _: RoomDeletion) -> Result<bool, CallError> {
         self.0.fetch_add(1, Ordering::Relaxed);
         Ok(true)
+    }
+    async fn restrict(&self, _: ObjectName, _: Grants) -> Result<bool, CallError> {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        Ok(false)
     }
     async fn page(&self, _: Option<ObjectName>, _: usize) -> Result<Page, CallError> {
         Ok(Page::default())
@@ -89,12 +94,11 @@ async fn start_pod(world: &World, name: &str, image: &str, status: &Value) -> Re
         Ok(deployment)
     })
     .await?;
-    let mut labels = deployment["spec"]["template"]["metadata"]["labels"].clone();
-    labels["pod-template-hash"] = json!(name);
+    let mut metadata = deployment["spec"]["template"]["metadata"].clone();
+    metadata["name"] = json!(name);
+    metadata["labels"]["pod-template-hash"] = json!(name);
     let spec = json!({"automountServiceAccountToken": false, "containers": [{"name": "muc-node", "image": image}]});
-    world
-        .apply(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "labels": labels}, "spec": spec}))
-        .await?;
+    world.apply(&json!({"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})).await?;
     set_status(world, &format!("pod/{name}"), status).await?;
     // This covers the operator's later writes too.
     let rolling = json!({"observedGeneration": 99, "replicas": 4, "updatedReplicas": 1});
@@ -174,5 +178,40 @@ fn old_pods_are_stopped_only_while_a_new_pod_reports_another_protocol() {
         sql("UPDATE pod SET gone = true")?;
         new.wait_for_log("migrated the store").await;
         expect_strategy("RollingUpdate").await
+    });
+}
+
+#[test]
+fn pod_on_sqlite_is_stopped_only_for_an_image_that_runs() {
+    scenario(async |cluster| {
+        cluster.require(REQUIRED_CAPABILITIES)?;
+        let world = World::new(cluster, "trial").await?;
+        let _operator = world.operator("operator", false)?;
+        world.kubectl.run(&["create", "serviceaccount", "default", "-n", world.name()]).await?;
+        let mut chat = world.workload("chat", "unused").await?;
+        chat["spec"]["store"] = json!({"sqlite": {"claimName": "rooms"}});
+        chat["spec"]["replicas"] = json!(1);
+        let expect = async |strategy: &str, has_volume: bool| {
+            eventually(strategy, async || {
+                let spec = world.get("deployment", "chat").await?["spec"].take();
+                ensure!(spec["strategy"]["type"] == strategy, "{spec}");
+                ensure!(spec["template"].to_string().contains("claimName") == has_volume, "{spec}");
+                Ok(())
+            })
+            .await
+        };
+        for (name, state, strategy) in [
+            ("first", json!({"running": {}}), "Recreate"),
+            ("typo", json!({"waiting": {"reason": "ErrImagePull"}}), "RollingUpdate"),
+            ("other", json!({"terminated": {"exitCode": 2}}), "RollingUpdate"),
+            ("next", json!({"terminated": {"exitCode": 0}}), "Recreate"),
+        ] {
+            chat["spec"]["image"] = json!(name);
+            world.apply(&chat).await?;
+            start_pod(&world, name, name, &json!({"containerStatuses": unready_container(&state)})).await?;
+            sleep(Duration::from_secs(1)).await;
+            expect(strategy, strategy == "Recreate").await?;
+        }
+        Ok(())
     });
 }
