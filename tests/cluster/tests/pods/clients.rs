@@ -19,7 +19,6 @@ use super::{
     world::{self, INSTALL_DOC, ROOM, SITE_CHART, World, within},
 };
 
-/// The values that select direct clients, as in the quick start.
 const DIRECT: &str = "clients.enabled=true,server.enabled=false";
 const FILES: &str = "service.files.enabled=true,service.files.guestUploads=true";
 const PUSH: &str = "service.clients.notifications.webPush=true";
@@ -33,12 +32,12 @@ const MAX_RECONNECT_TIME: Duration = Duration::from_secs(5);
 fn quick_start_needs_no_xmpp_server() {
     world::scenario(async |cluster| {
         ensure!(INSTALL_DOC.contains(&format!(
-            "helm install chat charts/warren-site --set {DIRECT} \\\n  --set {FILES} \\\n  --set {PUSH} \\\n  --set {PEOPLE}\n"
+            "helm install chat charts/warren-site --set {FILES} \\\n  --set {PUSH} \\\n  --set {PEOPLE}\n"
         )));
         let (system, chat) = (World::new(cluster, "operator").await?, World::new(cluster, "direct").await?);
         system.install().await?;
         let begin = Instant::now();
-        let set = [DIRECT, FILES, PUSH, PEOPLE, LOCAL_DATABASE].join(",");
+        let set = [FILES, PUSH, PEOPLE, LOCAL_DATABASE].join(",");
         let notes = chat.helm(&["install", "chat", SITE_CHART, "--set", &set]).await?;
         let commands = world::commands(&notes);
         let [ready, accounts, forward] = &commands[..] else { bail!("expected three commands in the notes: {notes}") };

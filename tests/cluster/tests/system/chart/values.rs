@@ -335,8 +335,8 @@ fn valid_specs_pass_the_schemas() {
 
 #[test]
 fn default_values_of_the_last_release_are_accepted() {
-    for (chart, name) in [(CHART, "warren"), (SITE, "warren-site")] {
-        let expected = Ok(try_render(chart, &[OPERATOR]).expect(name));
+    for (chart, name, set) in [(CHART, "warren", ""), (SITE, "warren-site", PROSODY)] {
+        let expected = Ok(try_render(chart, &[OPERATOR, "--set", set]).expect(name));
         let values = format!("{REPOSITORY}/tests/releases/1f3afb71/interface/charts/{name}/values.yaml");
         assert_eq!(try_render(chart, &[OPERATOR, "-f", &values]), expected);
     }
