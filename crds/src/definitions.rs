@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray,
+    CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray, SelectableField,
 };
 use kube::CustomResourceExt;
 use serde_json::Value;
@@ -25,6 +25,10 @@ pub fn crds() -> [CustomResourceDefinition; 3] {
         let mut stable = crd.spec.versions[0].clone();
         STABLE_VERSION.clone_into(&mut stable.name);
         stable.storage = false;
+        // The API server refuses equal lists of selectable fields in versions whose schemas differ.
+        if let Some(fields) = stable.selectable_fields.as_mut().filter(|fields| !fields.is_empty()) {
+            fields.push(SelectableField { json_path: ".spec.serviceRef.namespace".to_owned() });
+        }
         if let Some(schema) = crd.spec.versions[0].schema.as_mut().and_then(|it| it.open_api_v3_schema.as_mut()) {
             remove_descriptions(schema);
         }

@@ -984,6 +984,7 @@ spec:
           rule: self.metadata.name.size() <= 63
     selectableFields:
     - jsonPath: .spec.serviceRef.name
+    - jsonPath: .spec.serviceRef.namespace
     served: true
     storage: false
     subresources:
