@@ -273,6 +273,7 @@ impl ExportedMessage {
             written_at: None,
             recovered: false,
             late: false,
+            anonymous: false,
             mentions: None,
             files: files.clone(),
             origin,
