@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::k8s::{KubeSchema, Time};
-use crate::types::{DOMAIN, DurationText, SecretKeyRef, labels};
+use crate::types::{DOMAIN, DOMAIN_OR_WILDCARD, DurationText, SecretKeyRef, labels};
 use crate::units;
 use crate::workload::{ClientNetworkingSpec, ClientTlsSpec};
 
@@ -20,6 +20,13 @@ pub struct ClientsSpec {
     /// The domain of the users' addresses. It must be one of homeDomains, and no other XMPP server may serve it.
     #[schemars(length(min = 1, max = 253), regex(pattern = DOMAIN))]
     pub domain: String,
+    /// Further domains whose users may list, enter and read the rooms that are not members-only. `*.example.org` covers
+    /// all domains below example.org, and `*` every domain. At most 64 entries. Default: only the users of homeDomains,
+    /// those who arrive through a peer, and addresses with an affiliation in the room.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 253), regex(pattern = DOMAIN_OR_WILDCARD)))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
+    pub open_to: Vec<String>,
     /// The address at which browsers reach the service, without a path, such as `https://chat.example.org`. It is the
     /// base of the web client, the WebSocket endpoint, the OIDC redirect, the webhooks and the URLs of files. Required
     /// with oidc or files.

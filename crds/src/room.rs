@@ -9,7 +9,7 @@ use crate::k8s::KubeSchema;
 use crate::peer::{RemoteKick, RemoteModeration};
 use crate::service::ArchiveSpec;
 use crate::status::FederatedRoomStatus;
-use crate::types::{DurationText, LOCALPART, OBJECT_NAME, SecretKeyRef};
+use crate::types::{DOMAIN_OR_WILDCARD, DurationText, LOCALPART, OBJECT_NAME, SecretKeyRef};
 
 #[cfg(not(feature = "kube"))]
 pub type FederatedRoom = crate::k8s::Object<FederatedRoomSpec, FederatedRoomStatus>;
@@ -89,6 +89,13 @@ pub struct FederatedRoomSpec {
     /// Owners, admins, members and banned users.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub affiliations: Option<AffiliationsSpec>,
+
+    /// Further domains whose users may list, enter and read this room, like spec.clients.openTo of the MucService. A
+    /// members-only room still admits only its members. At most 64 entries. Default: none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schemars(length(max = 64), inner(length(min = 1, max = 253), regex(pattern = DOMAIN_OR_WILDCARD)))]
+    #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
+    pub open_to: Vec<String>,
 
     /// Affiliations for the members of groups. They apply to the users who connect directly (spec.clients of the
     /// MucService). At most 64 entries.

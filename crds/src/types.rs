@@ -12,6 +12,9 @@ use crate::units;
 
 /// The pattern for a [`DOMAIN`] that may start with `*.`.
 pub(crate) const DOMAIN_OR_SUFFIX: &str = r"^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
+/// The pattern for a [`DOMAIN_OR_SUFFIX`], or `*`.
+pub(crate) const DOMAIN_OR_WILDCARD: &str =
+    r"^(\*|(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*)$";
 /// The pattern for host names and XMPP domains: lower case, in A-label form.
 pub(crate) const DOMAIN: &str = r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
 /// The pattern for localparts. It excludes the ASCII characters that RFC 7622 forbids; validation checks the rest.

@@ -7,8 +7,8 @@ use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
 use url::{Host, Position, Url};
 use warren_model::{
-    Affiliation, ClientsConfig, FirstAdminLink, Guests, OidcConfig, ProxyConfig, RoomClients, UnixMs, UrgentPosts,
-    Webhook,
+    Affiliation, ClientsConfig, DomainSet, FirstAdminLink, Guests, OidcConfig, ProxyConfig, RoomClients, UnixMs,
+    UrgentPosts, Webhook,
 };
 
 use super::common::{DAY, GRACE_RANGE_MS, MINUTE, SECOND, domain, duration, limits, networks};
@@ -77,6 +77,7 @@ pub(super) fn service(
         allowed_origins: (spec.allowed_origins.iter().enumerate())
             .filter_map(|(i, url)| allowed_origin(&format!("spec.clients.allowedOrigins[{i}]"), url, finding))
             .collect(),
+        open_to: Some(open_to("spec.clients.openTo", &spec.open_to, finding)),
         require_tls: spec.require_tls.unwrap_or(default.require_tls),
         proxy: spec.proxy.as_ref().map(|spec| proxy(spec, finding)).unwrap_or_default(),
         accounts: (spec.accounts_secret_ref.as_ref())
@@ -230,6 +231,7 @@ pub(super) fn room(
     let bookmark_for_everybody = spec.bookmark_for_everybody.unwrap_or_default();
     if host.is_some_and(|host| host.spec.clients.is_none()) {
         let fields = [
+            ("spec.openTo", !spec.open_to.is_empty()),
             ("spec.groups", !spec.groups.is_empty()),
             ("spec.bookmark", bookmark),
             ("spec.bookmarkForEverybody", bookmark_for_everybody),
@@ -246,11 +248,19 @@ pub(super) fn room(
         }
     }
     RoomClients {
+        open_to: open_to("spec.openTo", &spec.open_to, finding),
         groups: groups(&spec.groups, finding),
         bookmark: bookmark || bookmark_for_everybody,
         bookmark_for_everybody,
         webhooks: webhooks(object, host, secrets, finding),
     }
+}
+
+pub(super) fn open_to(field: &str, values: &[String], finding: &mut Findings) -> DomainSet {
+    if values.iter().any(|value| value == "*") {
+        return DomainSet::all();
+    }
+    DomainSet(super::peer::domains_or_suffixes(field, values, finding))
 }
 
 pub(super) fn groups(entries: &[GroupEntry], finding: &mut Findings) -> BTreeMap<Box<str>, Affiliation> {

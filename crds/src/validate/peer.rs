@@ -295,11 +295,11 @@ fn warn_vouched_room_domains(object: &FederationPeer, context: &ValidationContex
     }
 }
 
-/// Validates `spec.vouch.domains`, whose entries are domains or suffixes such as `*.fleet.example`.
-fn vouched_domains(values: &[String], finding: &mut Findings) -> BTreeSet<Box<str>> {
+/// Validates the list at `at`, whose entries are domains or suffixes such as `*.fleet.example`.
+pub(super) fn domains_or_suffixes(at: &str, values: &[String], finding: &mut Findings) -> BTreeSet<Box<str>> {
     let mut entries = BTreeSet::new();
     for (i, value) in values.iter().enumerate() {
-        let field = format!("spec.vouch.domains[{i}]");
+        let field = format!("{at}[{i}]");
         let (wildcard, name) = value.strip_prefix("*.").map_or(("", value.as_str()), |name| ("*.", name));
         if name.contains('*') {
             finding.refuse(
@@ -319,7 +319,9 @@ fn vouched_domains(values: &[String], finding: &mut Findings) -> BTreeSet<Box<st
 
 fn vouch(spec: &VouchSpec, finding: &mut Findings) -> Option<Vouch> {
     match (&spec.domains, spec.any.unwrap_or_default()) {
-        (Some(list), false) if !list.is_empty() => Some(Vouch::Domains(vouched_domains(list, finding))),
+        (Some(list), false) if !list.is_empty() => {
+            Some(Vouch::Domains(domains_or_suffixes("spec.vouch.domains", list, finding)))
+        }
         (None, true) => Some(Vouch::Any),
         (given, _) => {
             let message =

@@ -43,6 +43,29 @@ test("a private room admits a colleague who is picked from a list", async () => 
   await alice.waitForMessage("Thanks");
 });
 
+test("a private room is listed only for its members", async () => {
+  const alice = await device("alice");
+  const dave = await device("dave");
+  const room = await alice.create("Merger With Verona", "private");
+  await dave.page.goto(`${hq.url}/chat#room=${room}`);
+  await dave.press(".entrance button", "Join");
+  await dave.waitFor(".entrance", "This room is private");
+  await dave.press(".sidebar a", "Browse rooms");
+  await dave.waitFor(".directory li", "Staff");
+  assert.doesNotMatch((await dave.texts("body")).join(), /Merger With Verona/);
+
+  const owner = await bot("alice");
+  await owner.exchange(
+    `<iq type='set' id='add' to='${room}'><query xmlns='http://jabber.org/protocol/muc#admin'>` +
+      `<item jid='dave@${hq.domain}' affiliation='member'/></query></iq>`,
+    "result",
+  );
+  await dave.page.reload();
+  await dave.waitFor(`[data-listing="${room}"]`, "Merger With Verona");
+  await dave.waitFor(`[data-listing="${room}"]`, "Private");
+  await inspect(dave, "directory-private");
+});
+
 test("an owner sets the topic and a password, silences, removes and bans, and deletes the room", async () => {
   const alice = await device("alice");
   const dave = await device("dave");

@@ -278,6 +278,8 @@ impl Plan {
         let has_conversation = self.shared_rooms().iter().any(|room| room.kind == RoomKind::Conversation);
         (has_conversation || !self.direct_users.is_empty()).then(|| ClientsConfig {
             reconnect_grace,
+            // Some users join from a third domain, or from another site's server.
+            open_to: Some(warren_model::DomainSet::all()),
             list_accounts: true,
             ..ClientsConfig::new(direct_domain(site))
         })

@@ -9,8 +9,8 @@ use jid::BareJid;
 use warren_model::defaults::UnstatedChange;
 use warren_model::sharing::Shareability;
 use warren_model::{
-    Address, Body, BodySummary, ClientRoom, Generation, Object, ObjectKind, ObjectName, ObjectSummary, PeerConfig,
-    ServiceConfig,
+    Address, Body, BodySummary, ClientRoom, DeclaredMembers, Generation, Object, ObjectKind, ObjectName, ObjectSummary,
+    PeerConfig, ServiceConfig,
 };
 
 /// The effect of an accepted request to create or update a configuration object.
@@ -85,7 +85,16 @@ pub struct Registry {
     names: BTreeMap<ObjectName, Arc<ObjectSummary>>,
     uids: BTreeMap<Box<str>, Arc<ObjectSummary>>,
     addresses: BTreeMap<Address, Arc<ObjectSummary>>,
+    /// How often the rooms name each domain. See [`named_domains`].
+    domains_of_rooms: BTreeMap<Box<str>, usize>,
     fingerprint: u64,
+}
+
+/// The domains that a room admits by name. A tenant's room has none, because its author is no administrator.
+fn named_domains(object: &ObjectSummary) -> Vec<&str> {
+    let BodySummary::Room { members, clients, usage: None, .. } = &object.body else { return Vec::new() };
+    let open_to = clients.iter().flat_map(|room| &room.clients.open_to.0).map(|entry| &**entry);
+    members.domains().chain(open_to).collect()
 }
 
 fn hash_of(object: &ObjectSummary) -> u64 {
@@ -132,6 +141,9 @@ impl Registry {
         let applied = if stored.is_some() { Applied::Changed } else { Applied::New };
         self.remove_by_uid(&object.uid);
         self.fingerprint ^= hash_of(&object);
+        for domain in named_domains(&object) {
+            *self.domains_of_rooms.entry(domain.into()).or_default() += 1;
+        }
         let object = Arc::new(object);
         self.names.insert(object.name.clone(), object.clone());
         self.uids.insert((*object.uid).into(), object.clone());
@@ -148,6 +160,12 @@ impl Registry {
     fn remove_by_uid(&mut self, uid: &str) -> Option<Arc<ObjectSummary>> {
         let object = self.uids.remove(uid)?;
         self.fingerprint ^= hash_of(&object);
+        for domain in named_domains(&object) {
+            match self.domains_of_rooms.get_mut(domain) {
+                Some(count @ 2..) => *count -= 1,
+                _ => drop(self.domains_of_rooms.remove(domain)),
+            }
+        }
         self.addresses.remove(&object.address);
         self.names.remove(&object.name);
         Some(object)
@@ -235,6 +253,19 @@ impl Registry {
             (Address::Room(jid), BodySummary::Room { title, is_reservation: false, .. }) => Some((jid, &**title)),
             _ => None,
         })
+    }
+
+    /// The affiliations of a declared room, and its groups and further domains if it has any.
+    pub fn audience(&self, room: &BareJid) -> Option<(&DeclaredMembers, Option<&ClientRoom>)> {
+        match &self.room(room)?.body {
+            BodySummary::Room { members, clients, is_reservation: false, .. } => Some((members, clients.as_deref())),
+            _ => None,
+        }
+    }
+
+    /// The domains and suffixes that the rooms outside the tenants' namespaces admit by name, in order.
+    pub fn domains_of_rooms(&self) -> impl Iterator<Item = &str> {
+        self.domains_of_rooms.keys().map(|domain| &**domain)
     }
 
     /// Lists which local rooms are configured to join which remote rooms (XEP-0289). Each pair is (remote room, local

@@ -10,8 +10,8 @@ use warren_model::config::ServiceTimers;
 use warren_model::people::People;
 use warren_model::recovery::Recovery;
 use warren_model::{
-    Ban, Blocklists, FilesConfig, GUEST_PREFIX, Group, Groups, PeerConfig, Retention, RoomCreation, Secret,
-    ServiceBans, ServiceLimits, Staff, UnixMs,
+    Ban, Blocklists, DomainSet, FilesConfig, GUEST_PREFIX, Group, Groups, PeerConfig, Retention, RoomCreation, Secret,
+    ServiceBans, ServiceLimits, Staff, UnixMs, Vouch,
 };
 
 /// The site-wide configuration that rooms need. All rooms share one instance, which is replaced on every change.
@@ -45,6 +45,10 @@ pub struct Site {
     pub bans: ServiceBans,
     /// The domain of the site's direct users, if it has any.
     pub direct_domain: Option<Box<str>>,
+    /// See [`warren_model::ClientsConfig::open_to`].
+    pub open_to: Option<DomainSet>,
+    /// The domains that the manifests of declared rooms name, apart from those of tenants.
+    pub domains_of_rooms: DomainSet,
     /// Whether the site sends push notifications to its direct users.
     pub has_push: bool,
     /// The groups of the direct users. While this is `None`, rooms keep the affiliations that groups have granted.
@@ -113,6 +117,26 @@ impl Site {
     /// Whether `user` is one of the site's own users.
     pub fn is_home_user(&self, user: &Jid) -> bool {
         self.home_domains.contains(user.domain().as_str()) && !self.is_guest(user)
+    }
+
+    /// Whether `user` may use the rooms without an affiliation. A site with its own accounts is closed to other domains.
+    pub fn is_open_to(&self, user: &BareJid) -> bool {
+        let domain = user.domain().as_str();
+        self.direct_domain.as_deref().is_none_or(|direct| direct == domain)
+            || self.home_domains.contains(domain)
+            || *self.domain == *domain
+            || self.open_to.as_ref().is_some_and(|domains| domains.covers(domain))
+            || self.is_admin(user)
+    }
+
+    /// Whether an administrator has written `domain`, or a suffix that covers it, in a manifest.
+    pub fn names(&self, domain: &str) -> bool {
+        self.home_domains.contains(domain)
+            || self.peers.contains_key(domain)
+            || self.peers.values().any(|peer| peer.vouch != Vouch::Any && peer.vouch.covers(domain))
+            || self.staff.admins.iter().any(|admin| admin.domain().as_str() == domain)
+            || self.open_to.as_ref().is_some_and(|domains| domains.names(domain))
+            || self.domains_of_rooms.names(domain)
     }
 
     /// The service-wide ban of a user whose address this site has authenticated. The service's administrators are

@@ -4,6 +4,7 @@
 //! crate depends on no other Warren crate and performs no I/O.
 
 pub mod archive_order;
+mod audience;
 pub mod backlog;
 pub mod backoff;
 pub mod ban;
@@ -37,6 +38,7 @@ pub mod tenancy;
 pub mod time;
 pub mod write;
 
+pub use audience::{DeclaredMembers, DomainSet};
 pub use ban::{Ban, ServiceBans};
 pub use blocking::{Blocklist, Blocklists};
 pub use client_rooms::ClientRooms;

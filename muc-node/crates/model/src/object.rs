@@ -194,6 +194,8 @@ pub enum BodySummary {
         shareability: Shareability,
         /// The room's groups, bookmark and webhooks, if it has any.
         clients: Option<Arc<ClientRoom>>,
+        /// Decides for whom the room is listed.
+        members: crate::DeclaredMembers,
         /// See [`RoomConfig::usage`].
         usage: Option<Box<Usage>>,
         /// The object only keeps the address unused, and declares no room.
@@ -250,6 +252,7 @@ impl From<&Object> for ObjectSummary {
                 joins_always: config.joins_always(),
                 downlinks: config.federation.iter().flat_map(|federation| &federation.downlinks).cloned().collect(),
                 shareability: config.into(),
+                members: config.into(),
                 usage: config.usage.clone(),
                 is_reservation: object.is_reservation(),
                 clients: (!config.clients.is_empty()).then(|| Arc::new(ClientRoom::from(config))),

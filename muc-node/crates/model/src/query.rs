@@ -10,7 +10,7 @@ use crate::config::Retention;
 use crate::files::{FileQuery, FileRow, Usage};
 use crate::ids::{Batch, Epoch, Incarnation, Lane, Path, RoomId, Seq};
 use crate::object::{Object, ObjectSummary};
-use crate::rows::{LogRow, PeeringRow, RoomRows, Tombstone};
+use crate::rows::{AffiliationRow, LogRow, PeeringRow, RoomRows, Tombstone};
 use crate::search::{Candidates, Lookup};
 use crate::time::UnixMs;
 
@@ -151,6 +151,9 @@ pub enum Query {
         /// The room.
         room: RoomId,
     },
+    /// The entries of the affiliation lists of all rooms that have one of these addresses, in any order. Returns
+    /// [`QueryResult::Affiliations`].
+    Affiliations(Box<[BareJid; 3]>),
     /// All stored configuration objects, ordered by kind, namespace and name. Returns [`QueryResult::Objects`].
     Objects,
     /// The bans that apply to all rooms. Returns [`QueryResult::ServiceBans`].
@@ -218,6 +221,8 @@ pub enum QueryResult {
     Occupied(Vec<BareJid>),
     /// One page of rooms.
     Rooms(Vec<RoomSummary>),
+    /// Entries of affiliation lists, each with the address of its room.
+    Affiliations(Vec<(BareJid, AffiliationRow)>),
     /// The stored configuration objects.
     Objects(Vec<ObjectSummary>),
     /// The bans that apply to all rooms.

@@ -9,8 +9,8 @@ use crate::cluster::ownership;
 use crate::config::CallHandler;
 use crate::inbound::Source;
 use crate::io::{
-    ADMIN_READ_IDS, FIRST_NODE_WRITE_ID, HOLDINGS_READ_IDS, READ_ANNOUNCEMENT_ROOMS, READ_DECLARATION, READ_OBJECTS,
-    READ_OCCUPIED, READ_RECOVERIES, READ_ROOM_LIST, READ_SERVICE_BANS, REVIEW_READ_IDS,
+    ADMIN_READ_IDS, FIRST_NODE_WRITE_ID, HOLDINGS_READ_IDS, READ_ANNOUNCEMENT_ROOMS, READ_DECLARATION,
+    READ_MEMBERSHIPS, READ_OBJECTS, READ_OCCUPIED, READ_RECOVERIES, READ_ROOM_LIST, READ_SERVICE_BANS, REVIEW_READ_IDS,
 };
 use crate::router::Forwarded;
 use crate::{Frame, Input, Node, Request, admin, config, delivery, direct, fleet, inbound, people, recovery, service};
@@ -112,6 +112,7 @@ impl Node {
             (READ_OBJECTS, Err(error)) => config::finish_refresh(self, Err(error), now),
             (READ_ROOM_LIST, Ok(Rooms(page))) => service::handle_room_page(self, Ok(page), now),
             (READ_ROOM_LIST, Err(error)) => service::handle_room_page(self, Err(error), now),
+            (READ_MEMBERSHIPS, result) => service::handle_memberships(self, result, now),
             (READ_ANNOUNCEMENT_ROOMS, Ok(Occupied(rooms))) => service::announce(self, Ok(rooms), now),
             (READ_ANNOUNCEMENT_ROOMS, Err(error)) => service::announce(self, Err(error), now),
             (READ_OCCUPIED, Ok(Occupied(rooms))) => {

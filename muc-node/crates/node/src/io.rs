@@ -31,6 +31,7 @@ pub(crate) const READ_ANNOUNCEMENT_ROOMS: ReadId = ReadId(u64::MAX - 4);
 pub(crate) const READ_DECLARATION: ReadId = ReadId(u64::MAX - 5);
 pub(crate) const READ_SERVICE_BANS: ReadId = ReadId(u64::MAX - 6);
 pub(crate) const READ_RECOVERIES: ReadId = ReadId(u64::MAX - 7);
+pub(crate) const READ_MEMBERSHIPS: ReadId = ReadId(u64::MAX - 8);
 /// The ids of the reads that list the rooms for a recovering peer.
 pub(crate) const HOLDINGS_READ_IDS: Range<u64> = 3 << 62..7 << 61;
 /// The ids of the reads of administration calls.

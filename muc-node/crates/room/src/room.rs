@@ -193,6 +193,7 @@ impl Room {
                 service_ban::enforce(self);
                 groups::reconcile_changes(self);
                 affiliation::update_occupants(self, admins, None, None);
+                feature::strangers::enforce(self);
                 blocking::conceal_members(self);
                 let removed_occupants = self.occupants.session_count() < sessions_before;
                 self.federation().on_site_change(&old);
@@ -434,6 +435,12 @@ impl Room {
     /// [`Input::Site`], because the groups may have changed meanwhile.
     pub fn uses_groups(&self) -> bool {
         groups::are_used(&self.info, &self.affiliations)
+    }
+
+    /// Whether the site is no longer open to an occupant. After loading such a room, the caller must send
+    /// [`Input::Site`].
+    pub fn has_strangers(&self) -> bool {
+        !feature::strangers::occupants(self.view()).is_empty()
     }
 
     /// The approximate number of bytes sent to users since the room was loaded.

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::{Affiliation, NotificationsConfig, Redacted, UrgentPosts};
-use crate::{IpNetwork, UnixMs};
+use crate::{DomainSet, IpNetwork, UnixMs};
 
 /// `MucService.spec.clients`, with the defaults filled in.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -16,6 +16,9 @@ use crate::{IpNetwork, UnixMs};
 pub struct ClientsConfig {
     /// The domain of the users who connect directly. It is one of the service's home domains.
     pub domain: Box<str>,
+    /// The further domains whose users may use the rooms. `None` in a service that a release before 0.6.0 has stored.
+    #[serde(default)]
+    pub open_to: Option<DomainSet>,
     /// The origin at which browsers reach the service, such as `https://chat.example.org`.
     pub public_url: Option<String>,
     /// The origins that may open WebSockets, in addition to `public_url`.
@@ -71,6 +74,7 @@ impl ClientsConfig {
     pub fn new(domain: impl Into<Box<str>>) -> Self {
         Self {
             domain: domain.into(),
+            open_to: Some(DomainSet::default()),
             public_url: None,
             allowed_origins: BTreeSet::new(),
             require_tls: true,
@@ -280,6 +284,9 @@ impl Default for ClientLimits {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RoomClients {
+    /// Extends [`ClientsConfig::open_to`] for this room.
+    #[serde(skip_serializing_if = "DomainSet::is_empty")]
+    pub open_to: DomainSet,
     /// The affiliation that the members of each group have.
     pub groups: BTreeMap<Box<str>, Affiliation>,
     /// The room appears in the bookmarks of its members.
@@ -294,7 +301,7 @@ pub struct RoomClients {
 impl RoomClients {
     /// Whether the room uses none of these settings.
     pub fn is_empty(&self) -> bool {
-        self.groups.is_empty() && !self.bookmark && self.webhooks.is_empty()
+        self.open_to.is_empty() && self.groups.is_empty() && !self.bookmark && self.webhooks.is_empty()
     }
 }
 

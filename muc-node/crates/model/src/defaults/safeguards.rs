@@ -212,7 +212,7 @@ impl RoomConfig {
 
     /// Whether this configuration came from [`Self::placeholder`]. Only a placeholder sets `unset.members_only` without
     /// also setting `unset.recorded`.
-    fn is_placeholder(&self) -> bool {
+    pub fn is_placeholder(&self) -> bool {
         self.unset.members_only && !self.unset.recorded
     }
 

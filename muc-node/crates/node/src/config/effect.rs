@@ -98,6 +98,7 @@ pub(crate) fn finish_refresh(node: &mut Node, result: Result<Vec<ObjectSummary>,
             _ => site_changed = true,
         }
     }
+    node.config.update_domains_of_rooms();
     if site_changed {
         update_site(node, now);
     }
@@ -139,6 +140,7 @@ pub(crate) fn declaration(object: &Object, entropy: &mut Entropy) -> Option<NewR
 /// Puts a new or changed configuration object into effect. An unloaded room normally stays unloaded, because it reads
 /// its object on first use. The exceptions are rooms that stay joined while empty, or offer themselves to a site.
 fn take_effect(node: &mut Node, object: &Object, now: Now) {
+    node.config.update_domains_of_rooms();
     match &object.body {
         Body::Room { jid, .. } if node.host.contains(jid) => {
             if let Some(declared) = declaration(object, &mut node.entropy) {
@@ -156,6 +158,7 @@ fn take_effect(node: &mut Node, object: &Object, now: Now) {
 
 /// Undoes the effects of a removed object.
 fn undo_effect(node: &mut Node, gone: &ObjectSummary, now: Now) {
+    node.config.update_domains_of_rooms();
     match (&gone.address, &gone.body) {
         (Address::Room(jid), BodySummary::Room { destroy_on_delete, .. }) => {
             node.recovery.note_undeclared(jid, now);

@@ -31,8 +31,8 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_control::{Applied, ObjectReport, Refused, Registry};
 use warren_model::{
-    Incarnation, LoadLimits, NamedStandby, Now, Object, ObjectKind, ObjectSummary, Query, RoomCreation, Secret,
-    ServiceBans, Transport,
+    DomainSet, Incarnation, LoadLimits, NamedStandby, Now, Object, ObjectKind, ObjectSummary, Query, RoomCreation,
+    Secret, ServiceBans, Transport,
 };
 use warren_room::Site;
 
@@ -248,6 +248,14 @@ impl ConfigState {
         }
     }
 
+    /// Brings [`Site::domains_of_rooms`] up to date. Only the transport reads it, so the rooms need not be told.
+    fn update_domains_of_rooms(&mut self) {
+        if !self.registry.domains_of_rooms().eq(self.site.domains_of_rooms.0.iter().map(|domain| &**domain)) {
+            let domains = self.registry.domains_of_rooms().map(Box::from).collect();
+            Arc::make_mut(&mut self.site).domains_of_rooms = DomainSet(domains);
+        }
+    }
+
     /// Rebuilds the site configuration from the current configuration objects. Returns the previous site configuration.
     fn rebuild_site(&mut self) -> Arc<Site> {
         let mut site = build_site(
@@ -295,6 +303,8 @@ fn build_site(
         maintenance_until: service.and_then(|service| service.maintenance_until),
         bans,
         direct_domain: service.and_then(|service| Some(service.clients.as_ref()?.domain.clone())),
+        open_to: service.and_then(|service| service.clients.as_ref()?.open_to.clone()),
+        domains_of_rooms: DomainSet(registry.domains_of_rooms().map(Box::from).collect()),
         has_push: service.and_then(|service| service.clients.as_ref()).is_some_and(|it| it.notifications.is_enabled()),
         // A service without direct clients has no groups. Otherwise they arrive as `Input::Groups`.
         groups: service.filter(|service| service.clients.is_none()).map(|_| Arc::default()),

@@ -70,7 +70,8 @@ impl HostedRoom {
         let has_peerings = !rows.peerings.is_empty();
         let mut effects = Vec::new();
         let room = Room::load(rows, self.epoch, cx.shared.site.clone(), cx.now, &mut effects);
-        let depends_on_site = has_peerings || room.uses_groups() || room.config().owners.user_created.is_some();
+        let depends_on_site =
+            has_peerings || room.uses_groups() || room.has_strangers() || room.config().owners.user_created.is_some();
         self.activate(room, cx);
         self.queue_effects(effects, Entry::default(), cx);
         self.replays.values_mut().for_each(|replay| replay.started = false);

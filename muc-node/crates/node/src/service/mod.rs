@@ -8,6 +8,7 @@ mod activity;
 mod commands;
 mod links;
 mod locate;
+mod membership;
 mod peer_rooms;
 pub(crate) mod protocols;
 pub(crate) mod quiet_peerings;
@@ -23,7 +24,7 @@ use warren_control::Registry;
 use warren_egress::Egress;
 use warren_model::conversation::is_conversation;
 use warren_model::query::RoomSummary;
-use warren_model::{Generation, Now, Query, RoomConfig};
+use warren_model::{AffiliationRow, Generation, Now, Query, QueryResult, RoomConfig};
 use warren_room::{Effect, Site, conversation, copy, user_created_config};
 use warren_xmpp::adhoc::completed_response;
 use warren_xmpp::broadcast::{GroupChange, Output};
@@ -38,6 +39,7 @@ use crate::io::READ_ANNOUNCEMENT_ROOMS;
 use crate::{Frame, Node, Request, fleet, inbound, recovery};
 use activity::{Subscribers, Subscription};
 use commands::Command;
+use membership::{Lookups, Memberships};
 use peer_rooms::PeerRoomLists;
 use quiet_peerings::Comparisons;
 use requests::Response;
@@ -47,10 +49,13 @@ use subscription::HubRequests;
 /// Maximum number of administrators' announcements that wait for the list of occupied rooms to be read from the store.
 const MAX_PENDING_ANNOUNCEMENTS: usize = 16;
 
+const OVERLOADED: &str = "too many requests for the room list: try again";
+
 /// The state of the entity at the service's bare domain: room lists, activity subscriptions and announcements.
 #[derive(Debug)]
 pub(crate) struct ServiceState {
     rooms: RoomList,
+    lookups: Lookups,
     peer_rooms: PeerRoomLists,
     hubs: HubRequests,
     protocols: protocols::Queries,
@@ -64,6 +69,7 @@ impl ServiceState {
     pub(crate) fn new(standalone: bool) -> Self {
         Self {
             rooms: RoomList::new(standalone),
+            lookups: Lookups::default(),
             peer_rooms: PeerRoomLists::default(),
             hubs: HubRequests::default(),
             protocols: protocols::Queries::default(),
@@ -148,15 +154,50 @@ impl ServiceState {
         None
     }
 
-    /// The response to a disco#items query: the visible local rooms, and the peers' rooms that the requester can join.
-    fn disco_items(&self, request: &Stanza, registry: &Registry, site: &Site, now: Now) -> Option<Bytes> {
-        let peer_rooms = self.peer_rooms.visible(request, registry, site, now);
-        let peer_rooms = peer_rooms.filter(|(jid, _)| !self.rooms.shadows(jid, registry));
+    /// Responds to a disco#items query, unless the response must wait for the requester's affiliations.
+    fn list_rooms(
+        &mut self,
+        request: Stanza,
+        (registry, site): (&Registry, &Site),
+        now: Now,
+        requests: &mut Vec<Request>,
+    ) -> Option<Bytes> {
+        let from = request.head.from.as_ref()?;
         // A peer's service shows the list to its own users, who can join only the rooms that are shared with it.
-        let peer = request.head.from.as_ref().and_then(|from| site.peers.get(from.as_str()));
-        let rooms =
-            self.rooms.visible(registry).filter(|(room, _)| peer.is_none_or(|peer| registry.admits(peer, room)));
-        requests::disco_items(request, rooms.chain(peer_rooms))
+        if let Some(peer) = site.peers.get(from.as_str()) {
+            let shared = self.rooms.public(registry).filter(|(room, _)| registry.admits(peer, room));
+            return requests::disco_items(&request, shared);
+        }
+        let user = from.to_bare();
+        if site.is_open_to(&user) && self.rooms.private(registry).next().is_none() {
+            return self.disco_items(&request, &user, Vec::new(), (registry, site), now);
+        }
+        if !self.lookups.has_room_for(&user, site) {
+            return overloaded(&request, OVERLOADED);
+        }
+        self.lookups.push(user, request, requests);
+        None
+    }
+
+    /// The response to a user's disco#items query: the local rooms that are listed for the user, and the peers' rooms
+    /// that the user can join. `entries` are the user's stored affiliations.
+    fn disco_items(
+        &self,
+        request: &Stanza,
+        user: &BareJid,
+        entries: Vec<(BareJid, AffiliationRow)>,
+        (registry, site): (&Registry, &Site),
+        now: Now,
+    ) -> Option<Bytes> {
+        let memberships = Memberships::new(user, entries, registry, site);
+        let mut rooms: Vec<_> = self.rooms.visible(registry, &memberships).collect();
+        if rooms.is_empty() && !site.is_open_to(user) {
+            let text = Some("this service is not open to your domain: ask a room's admin to make you a member");
+            return error_reply(&request.head, None, ErrorType::Auth, Condition::Forbidden, text);
+        }
+        let peer_rooms = self.peer_rooms.visible(request, registry, site, now);
+        rooms.extend(peer_rooms.filter(|(jid, _)| !self.rooms.shadows(jid, registry)));
+        requests::disco_items(request, rooms.into_iter())
     }
 
     /// Decides whether the user `by` may create `room`. Returns the new room's configuration, or the error text for the
@@ -273,6 +314,17 @@ pub(crate) fn handle_room_page(node: &mut Node, page: Result<Vec<RoomSummary>, S
     }
 }
 
+/// Responds to the request for the room list that has waited for its user's affiliations.
+pub(crate) fn handle_memberships(node: &mut Node, result: Result<QueryResult, String>, now: Now) {
+    let Some((user, request)) = node.service.lookups.pop(&mut node.requests) else { return };
+    let reply = if let Ok(QueryResult::Affiliations(entries)) = result {
+        node.service.disco_items(&request, &user, entries, (node.config.registry(), node.config.site()), now)
+    } else {
+        overloaded(&request, "the room list could not be read: try again")
+    };
+    send_reply(&mut node.egress, reply);
+}
+
 /// Sends the oldest pending announcement to the occupied rooms.
 pub(crate) fn announce(node: &mut Node, rooms: Result<Vec<BareJid>, String>, now: Now) {
     let Some((request, text)) = node.service.announcements.pop_front() else { return };
@@ -292,7 +344,6 @@ pub(crate) fn announce(node: &mut Node, rooms: Result<Vec<BareJid>, String>, now
 }
 
 fn serve_or_queue(node: &mut Node, request: ListRequest, now: Now) {
-    const OVERLOADED: &str = "too many requests for the room list: try again";
     match node.service.rooms.admit(request, now) {
         Admitted::Serve(request) => serve(node, request, now),
         Admitted::Queued => node.service.refresh_room_list(node.config.site(), now, &mut node.requests),
@@ -318,7 +369,7 @@ fn serve(node: &mut Node, request: ListRequest, now: Now) {
     }
     let (registry, site) = (node.config.registry(), node.config.site());
     let reply = match request {
-        ListRequest::Disco(stanza) => node.service.disco_items(&stanza, registry, site, now),
+        ListRequest::Disco(stanza) => node.service.list_rooms(stanza, (registry, site), now, &mut node.requests),
         ListRequest::Locate(stanza) => {
             return locate::respond(node, &stanza).into_iter().for_each(|response| node.egress.queue_reply(response));
         }

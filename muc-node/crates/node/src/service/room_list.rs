@@ -1,6 +1,6 @@
 //! The service's room list, which is used for disco#items, admin commands and the quotas on room creation. *Declared*
 //! rooms, which a FederatedRoom object configures, are listed from those objects. This module caches the rest: the
-//! user-created rooms, and which rooms are hidden. It omits private conversations.
+//! user-created rooms, and which rooms are hidden or members-only. It omits private conversations.
 //!
 //! A standalone node reads the list from the store once and then observes every change. A cluster member does not see
 //! changes to other nodes' rooms, so it rereads the list when a request finds it more than a second old.
@@ -13,10 +13,11 @@ use warren_control::Registry;
 use warren_model::conversation::is_conversation;
 use warren_model::peer::route_to;
 use warren_model::query::RoomSummary;
-use warren_model::{Now, Query, RoomConfig, ServiceLimits, UnixMs};
+use warren_model::{DeclaredMembers, Now, Query, RoomConfig, ServiceLimits, UnixMs};
 use warren_room::{CopyKind, EMPTY_ROOM_TTL, Site, copy, stored_config};
 use warren_xmpp::Stanza;
 
+use super::membership::Memberships;
 use crate::Request;
 use crate::io::READ_ROOM_LIST;
 
@@ -36,7 +37,11 @@ const PAGE_SIZE: usize = 1000;
 #[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 struct ListEntry {
     title: Box<str>,
+    /// Hides an open room. A members-only room is listed for its members regardless.
     hidden: bool,
+    members_only: bool,
+    /// The declaration that the room has last applied.
+    applied: Option<Box<DeclaredMembers>>,
     /// Whether a user created the room. Otherwise a FederatedRoom object declares it.
     user_created: bool,
     /// The user whose quota the room counts against.
@@ -50,16 +55,19 @@ struct ListEntry {
 }
 
 impl ListEntry {
-    /// Returns `None` for a room that a FederatedRoom object declares and that is not hidden. It needs no entry,
-    /// because that object has all the data for the list.
+    /// Returns `None` for a room that a FederatedRoom object declares and that is neither hidden nor
+    /// members-only. It needs no entry, because that object has all the data for the list.
     fn from_config(config: &RoomConfig) -> Option<Self> {
         let creation = config.owners.user_created.as_ref();
         let hidden = config.owners.hidden || creation.is_some_and(|creation| creation.locked.is_some());
         let creator = creation.and_then(|creation| creation.by.clone());
         let (title, empty_since) = ((*config.title).into(), creation.and_then(|creation| creation.empty_since));
-        (creation.is_some() || hidden).then(|| Self {
+        let members_only = config.members_only && (creation.is_some() || !config.is_placeholder());
+        (creation.is_some() || hidden || members_only).then(|| Self {
             title,
             hidden,
+            members_only,
+            applied: creation.is_none().then(|| Box::new(config.into())),
             user_created: creation.is_some(),
             creator,
             on_demand: creation.is_some_and(|creation| creation.on_demand),
@@ -231,10 +239,34 @@ impl RoomList {
         declared.chain(user_created.map(|(jid, room)| (jid, &*room.title, room.creator.as_ref())))
     }
 
-    /// The address and title of every room that is not hidden.
-    pub(super) fn visible<'a>(&'a self, registry: &'a Registry) -> impl Iterator<Item = (&'a BareJid, &'a str)> {
-        let shown = self.all(registry).filter(|(jid, ..)| !self.entries.get(*jid).is_some_and(|room| room.hidden));
+    /// The address and title of every room that is neither hidden nor members-only.
+    pub(super) fn public<'a>(&'a self, registry: &'a Registry) -> impl Iterator<Item = (&'a BareJid, &'a str)> {
+        let shown = self.all(registry).filter(|(jid, ..)| {
+            !self.is_members_only(jid, registry) && !self.entries.get(*jid).is_some_and(|room| room.hidden)
+        });
         shown.map(|(jid, title, _)| (jid, title))
+    }
+
+    /// The address and title of every members-only room.
+    pub(super) fn private<'a>(&'a self, registry: &'a Registry) -> impl Iterator<Item = (&'a BareJid, &'a str)> {
+        self.all(registry).filter(|(jid, ..)| self.is_members_only(jid, registry)).map(|(jid, title, _)| (jid, title))
+    }
+
+    /// The address and title of every room that is listed for a user.
+    pub(super) fn visible<'a>(
+        &'a self,
+        registry: &'a Registry,
+        user: &'a Memberships<'_>,
+    ) -> impl Iterator<Item = (&'a BareJid, &'a str)> {
+        let is_member =
+            move |jid: &BareJid| user.is_member(jid, self.entries.get(jid).and_then(|room| room.applied.as_deref()));
+        let public = self.public(registry).filter(move |(jid, _)| user.is_open(jid) || is_member(jid));
+        public.chain(self.private(registry).filter(move |(jid, _)| is_member(jid)))
+    }
+
+    fn is_members_only(&self, room: &BareJid, registry: &Registry) -> bool {
+        let declared = registry.audience(room).and_then(|(declared, _)| declared.members_only);
+        declared.unwrap_or_else(|| self.entries.get(room).is_some_and(|room| room.members_only))
     }
 
     /// Whether a local room already has the address `room`, so that a peer's room must not be listed under that

@@ -183,6 +183,9 @@ pub(crate) fn update_occupants(
         let cause = match new {
             Affiliation::Outcast => Some(Cause::Banned),
             Affiliation::None if room.info.config().members_only => Some(Cause::Affiliation),
+            Affiliation::None if super::strangers::is_stranger(room.view(), &occupant.bare()) => {
+                Some(Cause::Affiliation)
+            }
             _ => None,
         };
         if let Some(cause) = cause {

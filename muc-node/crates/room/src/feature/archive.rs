@@ -249,6 +249,12 @@ pub(super) fn may_read(view: RoomView<'_>, from: &Jid) -> Result<(), &'static st
     if view.occupants.nick_of(from).is_some() || affiliation >= Affiliation::Admin {
         return Ok(());
     }
+    // A peer's room reads only what `strangers::FEATURE` lets through.
+    if super::strangers::is_stranger(view, &from.to_bare())
+        && !view.info.site().peers.contains_key(from.domain().as_str())
+    {
+        return Err(super::strangers::CLOSED);
+    }
     if view.info.is_on_demand() {
         return Err("this room is hosted by another site: join it first");
     }

@@ -72,6 +72,7 @@ pub(crate) fn change(room: &mut Room, config: RoomConfig) {
             leave::remove_occupant(room, &nick, &Leave { cause: Cause::MembersOnly, ..Leave::default() });
         }
     }
+    super::strangers::enforce(room);
     if config.members_only && !old.members_only || config.password.is_some() && old.password.is_none() {
         for administrator in room.info.site().admins().cloned().collect::<Vec<_>>() {
             oversight::note_presence(room, &administrator);

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 
 use jid::BareJid;
-use warren_model::Anonymity;
 use warren_model::conversation::is_conversation;
+use warren_model::{Affiliation, Anonymity};
 use warren_xmpp::form::{DataForm, FieldType, field, is_true, result_form};
 use warren_xmpp::{ChildRef, Condition, El, ErrorType, IqType, ns};
 use xmpp_parsers::disco::{DiscoInfoResult, DiscoItemsResult, Identity};
@@ -110,6 +110,11 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         } else {
             room.outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "the room has no such node");
         }
+    } else if info && is_private_to(room.view(), incoming) {
+        // Clients ask before they join, and some do not try to join after an error.
+        let name = crate::display_name(room.info.jid(), "");
+        let features = [ns::DISCO_INFO, ns::MUC, "muc_hidden", "muc_membersonly"];
+        room.outbox.send_result(head, Some(conference_info(&name, features, None)));
     } else if info {
         let query = build_info(room.view(), &room.federation, &room.features.vcard, &incoming.from.to_bare());
         room.outbox.send_result(head, Some(query));
@@ -118,6 +123,11 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         room.outbox.send_result(head, Some(El::typed(DiscoItemsResult { node: None, items: Vec::new(), rsm: None })));
     }
     true
+}
+
+/// Whether the room is members-only, and the sender is no member. Such a sender learns only that the room exists.
+pub(super) fn is_private_to(view: RoomView<'_>, incoming: &Incoming<'_>) -> bool {
+    view.info.config().members_only && view.affiliation(&incoming.from.to_bare()) < Affiliation::Member
 }
 
 /// The `node` attribute of a service discovery query. An empty attribute counts as absent, as in Prosody and ejabberd.

@@ -2,7 +2,7 @@
 //!
 //! An invitation is sent from the room's bare JID and names the inviter's real JID, as clients expect. It also has a
 //! XEP-0249 element, and a body for clients that support neither format. An invitation to a members-only room grants
-//! membership, so by default only admins may send one.
+//! membership, so by default only admins may send one. The same holds for the invitation of a [stranger](strangers).
 
 use std::collections::VecDeque;
 
@@ -13,7 +13,7 @@ use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, MessageType, Stan
 
 use super::affiliation::{self, AFFILIATIONS_FULL, MAX_AFFILIATION_BYTES};
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
-use super::{Feature, Incoming, blocking, create};
+use super::{Feature, Incoming, blocking, create, strangers};
 use crate::room::Room;
 use crate::state::{Occupants, Outbox, RoomInfo, entry_bytes};
 
@@ -167,10 +167,17 @@ pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Conten
         Ok(copies) => copies,
         Err(text) => return room.outbox.refuse(head, ErrorType::Cancel, Condition::NotAllowed, &text),
     };
+    let direct_invitees = invitees.iter().zip(&copies).filter(|(_, copy)| copy.is_none());
+    let is_stranger = |invitee: &Jid| strangers::is_stranger(room.view(), &invitee.to_bare());
+    let strangers: Vec<Jid> =
+        direct_invitees.map(|(invitee, _)| invitee).filter(|it| is_stranger(it)).cloned().collect();
+    if let Err(text) = check_strangers(room, &incoming.from, &strangers, required) {
+        return room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, &text);
+    }
     let non_members =
         invitees.iter().map(Jid::to_bare).filter(|invitee| room.affiliation(invitee) < Affiliation::Member);
     let added_bytes: usize = non_members.map(|invitee| entry_bytes(&invitee, None, None)).sum();
-    if (room.info.config().members_only || copies.iter().any(Option::is_some))
+    if (room.info.config().members_only || !strangers.is_empty() || copies.iter().any(Option::is_some))
         && added_bytes > 0
         && room.affiliations.bytes(true) + added_bytes > MAX_AFFILIATION_BYTES
     {
@@ -185,7 +192,8 @@ pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Conten
     // Unlock a newly created room, because the invitees could not join it otherwise.
     create::unlock(room);
     for ((invite, invitee), copy) in invites.iter().zip(invitees).zip(copies) {
-        if room.info.config().members_only && room.affiliation(&invitee.to_bare()) < Affiliation::Member {
+        let needs_membership = room.info.config().members_only || strangers.contains(&invitee);
+        if needs_membership && room.affiliation(&invitee.to_bare()) < Affiliation::Member {
             affiliation::set(room, &invitee.to_bare(), Affiliation::Member, None, Some(&inviter), false);
         }
         if let Some(copy) = copy {
@@ -196,6 +204,23 @@ pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Conten
         send_invitation(&room.info, &mut room.outbox, invite, &incoming.from, &invitee);
         room.features.invitations.record(&incoming.from, &invitee);
     }
+}
+
+/// Checks that `inviter` may make members of `strangers`, which needs the affiliation `required`.
+fn check_strangers(room: &Room, inviter: &Jid, strangers: &[Jid], required: Affiliation) -> Result<(), String> {
+    for stranger in strangers {
+        let remedy = if room.info.shares().source().is_some() {
+            "ask an administrator to open the site to it"
+        } else if room.affiliation(&inviter.to_bare()) < required {
+            "ask one of the room's admins to invite this person"
+        } else if room.affiliation(&stranger.to_bare()) == Affiliation::Outcast {
+            "lift the ban first"
+        } else {
+            continue;
+        };
+        return Err(format!("this room is not open to {}: {remedy}", stranger.domain()));
+    }
+    Ok(())
 }
 
 pub(crate) fn send_invitation(

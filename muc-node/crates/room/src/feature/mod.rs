@@ -59,6 +59,7 @@ pub(crate) mod service_ban;
 pub(crate) mod service_settings;
 pub(crate) mod settings;
 mod sites;
+pub(crate) mod strangers;
 mod subject;
 pub(crate) mod transient;
 mod unread;
@@ -228,6 +229,7 @@ pub(crate) const ALL: &[Feature] = &[
     service::FEATURE,
     conversation::FEATURE,
     service_ban::FEATURE,
+    strangers::FEATURE,
     subject::FEATURE,
     message::FEATURE,
     private::FEATURE,

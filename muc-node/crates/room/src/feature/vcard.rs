@@ -7,7 +7,7 @@ use sha1::{Digest, Sha1};
 use warren_model::{Affiliation, Row};
 use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, IqType, StanzaWriter, ns};
 
-use super::{Feature, Incoming, config};
+use super::{Feature, Incoming, config, disco};
 use crate::room::Room;
 use crate::state::{Outbox, RoomInfo};
 
@@ -83,7 +83,14 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let Some(vcard) = incoming.stanza.content.find("vCard", ns::VCARD) else { return false };
     let head = &incoming.stanza.head;
-    if incoming.is(IqType::Get) {
+    if disco::is_private_to(room.view(), incoming) {
+        room.outbox.refuse(
+            head,
+            ErrorType::Auth,
+            Condition::Forbidden,
+            "only members may see the picture of this room",
+        );
+    } else if incoming.is(IqType::Get) {
         room.features.vcard.send(incoming, &room.info, &mut room.outbox);
     } else if room.affiliation(&incoming.from.to_bare()) < Affiliation::Owner {
         room.outbox.refuse(head, ErrorType::Auth, Condition::Forbidden, "only owners may change the picture of a room");

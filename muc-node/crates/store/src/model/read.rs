@@ -69,6 +69,12 @@ impl Model {
                 let listed = self.rooms(domain, None, usize::MAX).into_iter();
                 QueryResult::Rooms(listed.filter(|summary| summary.id == *room).collect())
             }
+            Query::Affiliations(addresses) => {
+                let rooms = self.addresses.values().filter_map(|id| self.rooms.get(id));
+                let entries = rooms.flat_map(|room| room.affiliations.values().map(move |row| (&room.row.jid, row)));
+                let entries = entries.filter(|(_, row)| addresses.contains(&row.jid));
+                QueryResult::Affiliations(entries.map(|(room, row)| (room.clone(), row.clone())).collect())
+            }
             Query::Recoveries => QueryResult::Recoveries(self.recoveries.values().cloned().collect()),
             Query::SharedRooms { domain, sites, after, max } => {
                 QueryResult::SharedRooms(self.shared_rooms(domain, sites, after, *max))

@@ -90,6 +90,10 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
             let statements = [plain(D::SNAPSHOT)].into_iter().chain(files::statements(query)).chain([plain("COMMIT")]);
             files::decode(query, db.select(statements.collect())?.into_iter().skip(1))?
         }
+        Query::Affiliations(addresses) => {
+            let read = |columns: &mut Columns| Ok((address(columns)?, AffiliationRow::read(columns)?));
+            QueryResult::Affiliations(select_all(db, affiliations(addresses), read)?)
+        }
         Query::Objects => QueryResult::Objects(objects(db)?),
         Query::Recoveries => QueryResult::Recoveries(select_all(db, site_recovery::select(), site_recovery::read)?),
         Query::PeerProtocols => QueryResult::PeerProtocols(
@@ -102,6 +106,16 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
             QueryResult::ServiceBans(select_all(db, service_ban::select(), service_ban::read)?.into_iter().collect())
         }
     })
+}
+
+fn affiliations(addresses: &[BareJid; 3]) -> Statement<'_> {
+    let columns: Vec<_> = AffiliationRow::COLUMNS.iter().map(|(name, _)| format!("affiliation.{name}")).collect();
+    let sql = format!(
+        "SELECT room.domain, room.localpart, {} FROM room JOIN affiliation ON affiliation.room = room.id \
+         WHERE affiliation.jid IN (?1, ?2, ?3)",
+        columns.join(", ")
+    );
+    Statement::new(sql, addresses.each_ref().map(Field::value))
 }
 
 pub fn plain(sql: &'static str) -> Statement<'static> {

@@ -90,6 +90,7 @@ stories! {
         user_without_bookmarks_sees_the_rooms,
         announcement_appears_as_a_notice,
         private_room_admits_a_colleague,
+        private_room_is_listed_only_for_its_members,
         owner_sets_the_topic_and_a_password,
         user_reserves_a_name,
         room_without_an_archive_shows_its_join_history,

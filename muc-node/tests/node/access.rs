@@ -1,0 +1,4 @@
+//! Who may find, enter and read a room under default settings, and to whom the node connects.
+
+mod listing;
+mod strangers;
