@@ -432,7 +432,7 @@ pub struct S2sSpec {
     pub blocked: Vec<String>,
     /// Networks, in CIDR notation, that the service never connects to when another server's DNS records point there. The
     /// endpoints of a FederationPeer are exempt. A list replaces the default, and an empty list denies nothing. Default: the
-    /// link-local networks 169.254.0.0/16 and fe80::/10.
+    /// link-local networks, and for domains that no manifest names also the private and loopback networks.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schemars(length(max = 256), inner(length(min = 1, max = 64)))]
     pub denied_networks: Option<Vec<String>>,

@@ -183,11 +183,13 @@ impl<N: Network> Handshake<'_, N> {
         // Apply the deny list only to addresses from the domain's DNS records, which anyone can publish. The endpoints
         // in a FederationPeer are trusted, because the administrator chose them. The hub has chosen its standby's.
         if self.peer.endpoints.is_empty() || self.peer.pairing.as_ref().is_some_and(compact::is_standby) {
-            targets.retain(|target| !is_denied(&self.shared.policy, target.addr.ip()));
+            let chosen_by = self.shared.peers.chosen_by(self.domain);
+            targets.retain(|target| !is_denied(&self.shared.policy, target.addr.ip(), chosen_by));
         }
         let mut last = anyhow!(
-            "spec.transport.s2s.deniedNetworks (link-local by default) covers all of its addresses: change that list, \
-             or name the server in spec.endpoints of a FederationPeer"
+            "spec.transport.s2s.deniedNetworks covers all of its addresses, and by default allows private ones only for \
+             the domains that the manifests name: name the domain, change that list, or set spec.endpoints of its \
+             FederationPeer"
         );
         targets.truncate(MAX_SERVERS);
         let mut untried = VecDeque::from(targets.clone());

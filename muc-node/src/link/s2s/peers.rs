@@ -7,6 +7,7 @@ use tokio::sync::watch;
 use warren_model::{PeerConfig, PeerStreams};
 use warren_room::Site;
 
+use super::deny::ChosenBy;
 use super::tuning::{NORMAL, Tuning};
 
 /// Read access to the configured FederationPeer objects. The event loop keeps them up to date.
@@ -28,6 +29,11 @@ impl Peers {
     /// Whether a `FederationPeer` declares the domain.
     pub fn contains(&self, domain: &str) -> bool {
         self.site.borrow().peers.contains_key(domain)
+    }
+
+    /// A hub's standby counts as named, because the manifest of that hub accepts it.
+    pub fn chosen_by(&self, domain: &str) -> ChosenBy {
+        if self.site.borrow().names(domain) { ChosenBy::Administrator } else { ChosenBy::Anybody }
     }
 
     /// Whether the domain is a paired peer.

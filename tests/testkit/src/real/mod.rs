@@ -194,10 +194,9 @@ async fn transport(servers: &Servers, decl: &SiteDecl) -> Result<(Transport, Vec
     };
     let nodes = ports.into_iter().map(args).collect::<Result<_>>()?;
     let (require_tls, blocked) = (world.ca().is_some(), [].into());
-    Ok((
-        Transport::S2s(S2sConfig { require_tls, external: true, dialback: true, blocked, denied_networks: None }),
-        nodes,
-    ))
+    // Every server of a scenario is on loopback, also those that no manifest names.
+    let denied_networks = Some(vec!["169.254.0.0/16".parse()?, "fe80::/10".parse()?]);
+    Ok((Transport::S2s(S2sConfig { require_tls, external: true, dialback: true, blocked, denied_networks }), nodes))
 }
 
 /// Creates a site's database with the site's configuration, and returns its URL.

@@ -137,7 +137,7 @@ pub struct S2sConfig {
     /// Domains that are blocked in both directions.
     pub blocked: BTreeSet<Box<str>>,
     /// IP networks that the node refuses to connect to when a remote domain's DNS records point there. `None` means the
-    /// link-local networks.
+    /// link-local networks, and for a domain that no manifest names also the private ones.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub denied_networks: Option<Vec<IpNetwork>>,
 }

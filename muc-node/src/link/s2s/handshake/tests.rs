@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use tokio::io::{AsyncWriteExt, DuplexStream};
 use tokio::sync::watch;
 use tokio::time::sleep;
-use warren_model::PeerConfig;
+use warren_model::{DomainSet, PeerConfig, Vouch};
 use warren_room::Site;
 
 use super::*;
@@ -200,8 +200,33 @@ async fn link_local_addresses_are_denied_by_default() {
         let (dialled, error) = service.dials("a.lit", purpose.clone(), &link_local).await;
         assert!(dialled.is_empty() && error.contains("deniedNetworks"), "{dialled:?}: {error}");
         // Denied addresses do not count towards `MAX_SERVERS`, the number of addresses that are tried.
-        let mixed = [&link_local.repeat(MAX_SERVERS)[..], &["10.0.0.7", "127.0.0.1"]].concat();
-        assert_eq!(service.dials("a.lit", purpose, &mixed).await.0, ["10.0.0.7", "127.0.0.1"]);
+        let mixed = [&link_local.repeat(MAX_SERVERS)[..], &["192.0.2.1", "192.0.2.2"]].concat();
+        assert_eq!(service.dials("a.lit", purpose, &mixed).await.0, ["192.0.2.1", "192.0.2.2"]);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn private_addresses_are_dialled_only_for_named_domains() {
+    let set = |entries: [&str; 2]| DomainSet(entries.map(Box::<str>::from).into());
+    let peer = |vouch| PeerConfig { vouch, ..PeerConfig::default() };
+    let mut site = Site {
+        home_domains: ["home.lit".into()].into(),
+        open_to: Some(set(["*", "open.lit"])),
+        domains_of_rooms: set(["*", "member.lit"]),
+        ..Site::default()
+    };
+    site.staff.admins.insert("root@staff.lit".parse().unwrap());
+    site.peers.insert("hub.lit".into(), peer(Vouch::Any));
+    site.peers.insert("ship.lit".into(), peer(Vouch::Domains(["*.fleet.lit".into()].into())));
+    let service = Service::new(None, site);
+    let addresses = ["10.0.0.7", "127.0.0.1", "192.0.2.1"];
+    for purpose in [Purpose::Stanzas, verify()] {
+        for domain in ["home.lit", "open.lit", "member.lit", "staff.lit", "hub.lit", "a.fleet.lit"] {
+            assert_eq!(service.dials(domain, purpose.clone(), &addresses).await.0, addresses, "{domain}");
+        }
+        for domain in ["other.lit", "a.home.lit", "localhost"] {
+            assert_eq!(service.dials(domain, purpose.clone(), &addresses).await.0, ["192.0.2.1"], "{domain}");
+        }
     }
 }
 
