@@ -181,7 +181,8 @@ pub struct FederationPeerSpec {
     pub suspended: bool,
 
     /// How the peer must authenticate in S2S mode. In component mode, the XMPP server authenticates peers, so this
-    /// field is refused with the reason AuthNotEnforceable. Default: the settings in transport.s2s of the MucService.
+    /// field is refused with the reason AuthNotEnforceable. Required in S2S mode, unless transport.s2s of the MucService
+    /// lists only one mechanism.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub auth: Option<PeerAuth>,
 
@@ -269,8 +270,9 @@ pub struct StandbySpec {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct PeerAuth {
-    /// The required mechanism. External: a certificate. Dialback: server dialback. Default: External if caBundleRef or
-    /// pinnedSha256 is set, and otherwise any mechanism that transport.s2s allows.
+    /// The required mechanism. External: a certificate. Dialback: whoever answers at the peer's address counts as the
+    /// peer. Default: External if caBundleRef or pinnedSha256 is set, and otherwise the only mechanism that transport.s2s
+    /// lists. If that allows both, the peer is refused with the reason AuthUndecided.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub mechanism: Option<Mechanism>,
     /// Whether to refuse streams without TLS even if transport.s2s allows them. Default false.

@@ -22,6 +22,8 @@ pub enum Reason {
     /// `FederationPeer.spec.auth` is set, but the service connects as a component (XEP-0114). The XMPP server then
     /// authenticates peers, so Warren cannot enforce the setting.
     AuthNotEnforceable,
+    /// The service accepts both certificates and dialback, and the FederationPeer does not choose.
+    AuthUndecided,
     /// A room is semi-anonymous, and another site may join it. That site would see the occupants' real JIDs, so the
     /// room must consent by setting `jidExposure`, but it does not.
     JidExposureUndecided,
@@ -53,7 +55,7 @@ pub enum Reason {
 
 impl Reason {
     /// All reasons.
-    pub const ALL: [Self; 20] = [
+    pub const ALL: [Self; 21] = [
         Self::ServiceNotFound,
         Self::NamespaceNotAllowed,
         Self::JidConflict,
@@ -61,6 +63,7 @@ impl Reason {
         Self::InvalidLocalpart,
         Self::PeerNotFound,
         Self::AuthNotEnforceable,
+        Self::AuthUndecided,
         Self::JidExposureUndecided,
         Self::SecretNotFound,
         Self::NotSupportedYet,
@@ -86,6 +89,7 @@ impl Reason {
             Self::InvalidLocalpart => "InvalidLocalpart",
             Self::PeerNotFound => "PeerNotFound",
             Self::AuthNotEnforceable => "AuthNotEnforceable",
+            Self::AuthUndecided => "AuthUndecided",
             Self::JidExposureUndecided => "JidExposureUndecided",
             Self::SecretNotFound => "SecretNotFound",
             Self::NotSupportedYet => "NotSupportedYet",
@@ -228,6 +232,7 @@ mod tests {
                 "InvalidLocalpart",
                 "PeerNotFound",
                 "AuthNotEnforceable",
+                "AuthUndecided",
                 "JidExposureUndecided",
                 "SecretNotFound",
                 "NotSupportedYet",

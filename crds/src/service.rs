@@ -447,6 +447,13 @@ pub struct S2sSpec {
     pub ca_secret_ref: Option<SecretKeyRef>,
 }
 
+impl S2sSpec {
+    /// Whether other servers may authenticate with `mechanism`.
+    pub fn allows(&self, mechanism: Mechanism) -> bool {
+        self.mechanisms.is_empty() || self.mechanisms.contains(&mechanism)
+    }
+}
+
 /// The certificate that the service presents to other servers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]

@@ -18,6 +18,7 @@ peers:
     domain: rooms.ship.example.org
     endpoints: [{host: chat.ship.svc.cluster.local, port: 5269}]
     vouch: {domains: [ship.example.org]}  # the users whose messages it may relay
+    auth: {mechanism: Dialback}           # whoever answers at that address counts as the ship
     offersRooms: true                     # this site is the hub
     sharesPeople: true                    # users find the people of both sites
 test: {room: ops@rooms.hq.example.org}

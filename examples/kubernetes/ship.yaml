@@ -18,6 +18,7 @@ peers:
     domain: rooms.hq.example.org
     endpoints: [{host: chat.hq.svc.cluster.local, port: 5269}]
     vouch: {domains: [hq.example.org]}    # the users whose messages it may relay
+    auth: {mechanism: Dialback}           # whoever answers at that address counts as the hub
     subscribe: true                       # keeps a copy of each room that the hub offers
     sharesPeople: true                    # users find the people of both sites
 test: {room: ops@rooms.ship.example.org}

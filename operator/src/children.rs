@@ -120,7 +120,7 @@ async fn sync_child<C: ChildKind>(ctx: &Context, item: &Item, child: &Child) -> 
         return Ok(true);
     }
     let is_deployment = child.kind == "Deployment";
-    if is_deployment && cached.is_some() && ctx.awaits_rollout_turn(item) {
+    if is_deployment && cached.is_some() && (ctx.holds_back(item, child) || ctx.awaits_rollout_turn(item)) {
         ctx.requeue(item, ROLLOUT_POLL_INTERVAL);
         return Ok(true);
     }

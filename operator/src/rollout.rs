@@ -11,12 +11,17 @@ use std::sync::Arc;
 
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::ResourceExt;
-use warren_model::ObjectName;
+use warren_crds::Reason;
+use warren_model::{ObjectKind, ObjectName};
 
 use crate::apply::service_name;
 use crate::build::{Plan, Verdict};
 use crate::children::is_owned_by;
 use crate::workload::{Child, RELEASE_ANNOTATION, SPEC_DIGEST_ANNOTATION};
+
+/// The message for [`Rollout::HeldBack`].
+pub const HELD_BACK: &str = "the pods keep their image, because a new one could cut off a peer that relies on dialback; \
+    set spec.auth.mechanism in each FederationPeer that has the reason AuthUndecided";
 
 /// How far the pods of a service are from its spec.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +30,8 @@ pub enum Rollout {
     Complete,
     /// Other services get the new release first.
     AwaitingTurn,
+    /// See [`is_held_back`].
+    HeldBack,
     /// A pod is missing, outdated or not ready.
     InProgress,
     /// The Deployment has exceeded its progress deadline.
@@ -73,6 +80,24 @@ fn is_settled(deployment: &Deployment) -> bool {
             || all.iter().all(|count| count.unwrap_or_default() == wanted))
 }
 
+/// Whether `deployment` keeps its image, because a FederationPeer beside it has not chosen how it authenticates. The
+/// running nodes may accept dialback for the last valid version of that peer, and new ones would cut it off.
+pub fn is_held_back(plan: &Plan, deployment: &Deployment) -> bool {
+    let namespace = deployment.namespace().unwrap_or_default();
+    let first = ObjectName { kind: ObjectKind::FederationPeer, namespace, name: String::new() };
+    let items = plan.items().range(first.clone()..).map(|(_, item)| item);
+    let mut peers = items.take_while(|item| item.name.kind == first.kind && item.name.namespace == first.namespace);
+    let is_undecided = |verdict: &Verdict| matches!(verdict, Verdict::Refused(refusal) if refusal.reason == Reason::AuthUndecided.as_str());
+    peers.any(|peer| is_undecided(&peer.verdict))
+}
+
+/// Whether `child` has another image than the running `deployment`.
+pub fn changes_image(deployment: &Deployment, child: &Child) -> bool {
+    let pod = deployment.spec.as_ref().and_then(|spec| spec.template.spec.as_ref());
+    let image = pod.and_then(|pod| pod.containers.first()?.image.as_deref());
+    image != child.body["spec"]["template"]["spec"]["containers"][0]["image"].as_str()
+}
+
 /// Whether the operator will roll out new releases to this Deployment. Its MucService must be accepted, not paused, and
 /// not in `stuck`, the set of services whose Kubernetes objects cannot be applied.
 ///
@@ -82,7 +107,7 @@ fn receives_releases(deployment: &Deployment, plan: &Plan, stuck: &BTreeSet<Obje
     let item = plan.items().get(&service_name(&service)).filter(|item| !stuck.contains(&item.name));
     item.is_some_and(|item| {
         matches!(item.verdict, Verdict::Accepted(_)) && !item.paused && is_owned_by(deployment, item)
-    })
+    }) && !is_held_back(plan, deployment)
 }
 
 /// Whether the update of the Deployment `child` to a new release must wait for other services. Services roll out one at

@@ -12,7 +12,13 @@
 {{- end }}
 {{- end }}
 {{- include "site.object" (list . "MucService" $name (include "site.service" . | fromYaml) $annotations.service) }}
+{{- $transport := (include "site.service" . | fromYaml).transport | default dict }}
+{{- $allowsBoth := and (hasKey $transport "s2s") (ne (len (($transport.s2s).mechanisms | default list)) 1) }}
 {{- range $peer, $spec := .Values.peers }}
+{{- $auth := $spec.auth | default dict }}
+{{- if and $allowsBoth (not (or $auth.mechanism $auth.pairing $auth.pinnedSha256 $auth.caBundleRef)) }}
+{{- fail (printf "peers.%s.auth.mechanism: say how the peer authenticates. Set External if it has a valid certificate, or pin its key. With Dialback, whoever answers at its address counts as the peer" $peer) }}
+{{- end }}
 {{- include "site.object" (list $ "FederationPeer" $peer $spec (dig "peers" $peer dict $annotations)) }}
 {{- end }}
 {{- /* Maps each FederatedRoom in the namespace to the release that installed it. Empty where lookup is unavailable. */}}

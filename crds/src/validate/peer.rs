@@ -172,7 +172,7 @@ fn streams(object: &FederationPeer, context: &ValidationContext<'_>, finding: &m
         Some(Endpoint { host: endpoint.host.as_str().into(), port, direct_tls: endpoint.direct_tls })
     });
     let endpoints = endpoints.collect();
-    let Some(auth) = &spec.auth else { return PeerStreams { endpoints, ..PeerStreams::default() } };
+    let auth = &spec.auth.clone().unwrap_or_default();
     if auth.pairing.is_some() {
         return pairing::streams(object, auth, endpoints, context, finding);
     }
@@ -194,11 +194,30 @@ fn streams(object: &FederationPeer, context: &ValidationContext<'_>, finding: &m
         Some(Mechanism::Dialback) => AuthMethod::Dialback,
         Some(Mechanism::External) => AuthMethod::Certificate,
         None if requires_certificate => AuthMethod::Certificate,
-        None => AuthMethod::Any,
+        None => {
+            check_single_mechanism(object, context, finding);
+            AuthMethod::Any
+        }
     };
     let keys = auth.pinned_sha256.iter().map(|key| key.as_str().into()).collect();
     let authorities = authorities.unwrap_or_default();
     PeerStreams { endpoints, proof, require_tls: auth.require_tls, authorities, keys, ..PeerStreams::default() }
+}
+
+/// Refuses a peer that leaves its authentication to a service with both mechanisms. Dialback would give the rooms to
+/// whoever answers at the peer's address, and requiring a certificate would silently cut off a peer that has none.
+fn check_single_mechanism(object: &FederationPeer, context: &ValidationContext<'_>, finding: &mut Findings) {
+    let services = context.services.in_namespace(namespace(&object.metadata));
+    let mut transports = services.filter_map(|service| service.spec.transport.s2s.as_ref());
+    if transports.any(|s2s| s2s.allows(Mechanism::External) && s2s.allows(Mechanism::Dialback)) {
+        finding.refuse(
+            "spec.auth.mechanism",
+            Reason::AuthUndecided,
+            "the manifest does not say how the peer authenticates",
+            "write auth: {mechanism: External} if it has a valid certificate, or pin its key; with Dialback, whoever \
+             answers at its address counts as the peer",
+        );
+    }
 }
 
 /// Resolves how kicks and message removals by a peer's moderators affect the local room. If `kick` or `moderation` is

@@ -209,11 +209,10 @@ fn transport(
 }
 
 fn s2s(spec: &S2sSpec, finding: &mut Findings) -> S2sConfig {
-    let allows = |mechanism| spec.mechanisms.is_empty() || spec.mechanisms.contains(&mechanism);
     S2sConfig {
         require_tls: spec.require_tls.unwrap_or(true),
-        external: allows(Mechanism::External),
-        dialback: allows(Mechanism::Dialback),
+        external: spec.allows(Mechanism::External),
+        dialback: spec.allows(Mechanism::Dialback),
         blocked: domains("spec.transport.s2s.blocked", &spec.blocked, finding),
         denied_networks: spec
             .denied_networks

@@ -227,7 +227,7 @@ fn fields_for_kubernetes_get_a_warning() {
 
 /// Reads a service with direct clients, a peer and a room whose specs have these further entries.
 fn site([service, peer, room]: [&str; 3]) -> Manifests {
-    let clients = "transport: {s2s: {}}, clients: {domain: a.lit, publicUrl: 'https://A.lit/'}";
+    let clients = "transport: {s2s: {mechanisms: [External]}}, clients: {domain: a.lit, publicUrl: 'https://A.lit/'}";
     let documents = [
         ("MucService", format!("domain: rooms.a.lit, homeDomains: [a.lit], {clients}, {service}")),
         ("FederationPeer", format!("domain: rooms.b.lit, vouch: {{any: true}}, {peer}")),

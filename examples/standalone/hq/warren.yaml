@@ -15,6 +15,7 @@ kind: FederationPeer
 metadata: {name: ship}
 spec:
   domain: rooms.ship.example.org
+  auth: {mechanism: External}            # the ship must present a valid certificate
   sharesArchive: true                    # the ship gets the whole archive; only for a fully trusted site
   vouch: {domains: [ship.example.org]}   # the ship may relay stanzas for its own users
   rooms: {localparts: [bridge]}          # the rooms that the ship may join

@@ -15,6 +15,7 @@ kind: FederationPeer
 metadata: {name: hq}
 spec:
   domain: rooms.hq.example.org
+  auth: {mechanism: External}            # headquarters must present a valid certificate
   flavour: Warren
   sharesArchive: true                    # one archive for both sites; only for a fully trusted site
   vouch: {domains: [hq.example.org]}

@@ -39,6 +39,7 @@ metadata: {{name: {peer}}}
 spec:
   domain: rooms.{peer}
   profile: Slow
+  auth: {{mechanism: External}}
   vouch: {{domains: [{}]}}
   rooms: {{localparts: [ops]}}
   {}",

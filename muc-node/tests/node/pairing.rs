@@ -35,7 +35,7 @@ async fn two_sites() -> [Site; 2] {
 
 /// Declares a peer that is not paired. `more` holds further fields of its spec.
 async fn declare_peer(site: &Site, name: &str, more: &str) {
-    let spec = format!("domain: rooms.{name}, vouch: {{domains: [{name}]}}, {more}");
+    let spec = format!("domain: rooms.{name}, vouch: {{domains: [{name}]}}, auth: {{mechanism: Dialback}}, {more}");
     site.write("plain.yaml", &manifest("FederationPeer", "plain", &spec));
     site.ok("reload").await;
 }
@@ -276,7 +276,7 @@ async fn ship_with_a_certificate_needs_no_open_port_on_a_normal_link() {
     let spec = "domain: rooms.ship.lit, vouch: {domains: [ship.lit]}, rooms: {localparts: [ops]}, offersRooms: true, \
                 auth: {mechanism: External}, compactLink: true";
     fleet.sites[0].write("ship.yaml", &manifest("FederationPeer", "ship", spec));
-    fleet.declare_peer(1, 0, "vouch: {any: true}, subscribe: true, auth: {mechanism: External}, compactLink: true");
+    fleet.declare_peer(1, 0, "vouch: {any: true}, subscribe: true, compactLink: true");
     fleet.start().await;
     for text in ["first", "after a restart"] {
         let [hub, ship] = &mut fleet.sites;

@@ -224,8 +224,8 @@ mod system {
         // The stored lists of a suspended relay stand in for a hundred nodes.
         let lists = PeerLists::from([("rooms.relay.lit".into(), (0..100).map(list).collect())]);
         let hub = &mut fleet.sites[HUB];
-        let spec =
-            "domain: rooms.relay.lit, vouch: {domains: ['*.ships.example']}, sharesPeople: true, suspended: true";
+        let spec = "domain: rooms.relay.lit, vouch: {domains: ['*.ships.example']}, sharesPeople: true, suspended: true, \
+             auth: {mechanism: External}";
         hub.write("relay.yaml", &warren_testkit::site::manifest("FederationPeer", "relay", spec));
         hub.start().await;
         hub.stop().await;

@@ -176,6 +176,14 @@ impl Context {
         self.objects.record_status(name, uid, version, status);
     }
 
+    /// Whether the Deployment `child` must wait, because it has a new image that would cut off a peer.
+    pub fn holds_back(&self, item: &Item, child: &crate::workload::Child) -> bool {
+        let key = kube::runtime::reflector::ObjectRef::new(&child.name).within(&item.name.namespace);
+        self.stores.deployments.get(&key).is_some_and(|running| {
+            rollout::changes_image(&running, child) && rollout::is_held_back(&self.plan(), &running)
+        })
+    }
+
     /// Whether a service must delay its rollout of a new release until other services have completed theirs.
     pub fn awaits_rollout_turn(&self, item: &Item) -> bool {
         let Details::Service { children, .. } = &item.details else { return false };

@@ -304,6 +304,9 @@ fn rollout(ctx: &Context, outcome: &Outcome) -> Rollout {
     if outcome.programmed == Programmed::Skipped {
         return Rollout::Complete;
     }
+    if ctx.holds_back(item, child) {
+        return Rollout::HeldBack;
+    }
     if ctx.awaits_rollout_turn(item) {
         return Rollout::AwaitingTurn;
     }

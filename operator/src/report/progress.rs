@@ -10,7 +10,7 @@ use warren_crds::Reason;
 
 use super::Observed;
 use crate::conditions::{ConditionStatus, get, is_true, names as n, set};
-use crate::rollout::Rollout;
+use crate::rollout::{HELD_BACK, Rollout};
 
 /// How long a fault must last before it sets `Stalled`, which makes Helm fail at once. The time covers the kubelet's
 /// first retry, and the conflicts between objects while a release is being applied.
@@ -57,6 +57,7 @@ fn obstacles(observed: &Observed<'_>, conditions: &[Condition]) -> Vec<(String, 
         (Rollout::AwaitingTurn, _) => {
             Some((n::AWAITING_TURN, "waiting for other services to roll out the new release"))
         }
+        (Rollout::HeldBack, _) => Some((warren_crds::Reason::AuthUndecided.as_str(), HELD_BACK)),
         (Rollout::Overdue, Some(failure)) if !is_fault(failure.reason) => {
             Some((n::PODS_NOT_READY, failure.message.as_str()))
         }

@@ -11,7 +11,7 @@ use super::{Kind, Observed, degraded, store};
 use crate::build::{Details, Verdict};
 use crate::conditions::{ConditionStatus, get, names as n, set, summarise};
 use crate::pods::UNAVAILABLE_AFTER;
-use crate::rollout::Rollout;
+use crate::rollout::{HELD_BACK, Rollout};
 use crate::stores::{Cache, Parsed, Stores};
 
 impl Kind for MucService {
@@ -73,6 +73,9 @@ impl Kind for MucService {
         new.problems = degraded::service_problems(observed, old);
         let (status, reason, message) = match degraded::cause(&new.problems) {
             Some((reason, message)) => (ConditionStatus::True, reason, message),
+            None if observed.rollout == Rollout::HeldBack => {
+                (ConditionStatus::True, warren_crds::Reason::AuthUndecided.as_str(), HELD_BACK.to_owned())
+            }
             None if observed.rollout == Rollout::AwaitingTurn => {
                 let message = "waiting for other services to roll out the new release";
                 (ConditionStatus::False, n::AWAITING_TURN, message.to_owned())

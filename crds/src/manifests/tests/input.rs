@@ -76,7 +76,7 @@ fn errors_in_domains_and_hosts_name_the_cause() {
     let secret = "\n---\n{apiVersion: v1, kind: Secret, metadata: {name: s}, stringData: {k: v}}";
     for host in ["'[::1]'", "[ '::1' ]"] {
         let component = format!("component: {{host: {host}, port: 5347, secretRef: {{name: s, key: k}}}}");
-        let manifests = read(Site::default().text().replace("s2s: {}", &component) + secret);
+        let manifests = read(Site::default().text().replace("s2s: {mechanisms: [External]}", &component) + secret);
         assert_single_diagnostic(&manifests, Severity::Error, "spec.transport.component.host", "without brackets");
     }
     let endpoint = peer("endpoints: [{host: 'rooms.example.net:5269', port: 5269}]").read();

@@ -30,7 +30,7 @@ metadata: {{name: chat}}
 spec:
   domain: rooms.example.org
   homeDomains: [example.org, intranet]
-  transport: {{s2s: {{}}}}
+  transport: {{s2s: {{mechanisms: [External]}}}}
   {service}
 ---
 apiVersion: warren.chat/v1alpha1

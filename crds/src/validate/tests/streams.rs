@@ -3,9 +3,26 @@
 use super::*;
 
 #[test]
+fn peer_must_choose_unless_the_service_has_one_mechanism() {
+    let with = |mechanisms: Value| {
+        let mut declared = site(minimal_room());
+        declared.services[0].spec.transport =
+            serde_json::from_value(json!({"s2s": {"mechanisms": mechanisms}})).unwrap();
+        validate(&declared).problems.iter().map(|problem| problem.reason).collect::<Vec<_>>()
+    };
+    // The API server defaults the list to an empty one.
+    for both in [json!([]), json!(["External", "Dialback"])] {
+        assert_eq!(with(both), [Reason::AuthUndecided]);
+    }
+    for single in ["External", "Dialback"] {
+        assert_eq!(with(json!([single])), []);
+    }
+}
+
+#[test]
 fn peer_endpoints_and_auth_are_resolved() {
     let mut declared = site(minimal_room());
-    declared.services[0].spec.transport = serde_json::from_value(json!({"s2s": {}})).unwrap();
+    declared.services[0].spec.transport = serde_json::from_value(json!({"s2s": {"mechanisms": ["External"]}})).unwrap();
     let secret =
         json!({"metadata": {"name": "authority"}, "stringData": {"ca": "-----BEGIN CERTIFICATE-----", "no": "x"}});
     declared.secrets.add(&serde_json::from_value::<Secret>(secret).unwrap());

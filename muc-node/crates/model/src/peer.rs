@@ -491,7 +491,7 @@ impl Endpoint {
 /// The methods by which a server may authenticate its domain.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum AuthMethod {
-    /// Any method that the service allows.
+    /// Any method that the service allows. If it allows both, a peer must present a certificate.
     #[default]
     Any,
     /// A certificate only.

@@ -390,7 +390,8 @@ impl<N: Network> Handshake<'_, N> {
     fn new_stream(&self) -> Outgoing {
         let shared = self.shared;
         let mut policy = shared.policy.clone();
-        policy.require_tls |= self.peer.require_tls;
+        // A server that offers no TLS has presented no certificate.
+        policy.require_tls |= self.peer.require_tls || self.peer.proof == AuthMethod::Certificate;
         let secrets = shared.secrets.borrow().clone();
         Outgoing::new(
             (&shared.domain, self.domain),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use tokio::sync::watch;
-use warren_model::{PeerConfig, PeerStreams};
+use warren_model::{AuthMethod, PeerConfig, PeerStreams};
 use warren_room::Site;
 
 use super::deny::ChosenBy;
@@ -14,7 +14,7 @@ use super::tuning::{NORMAL, Tuning};
 #[derive(Clone)]
 pub(super) struct Peers {
     site: watch::Receiver<Arc<Site>>,
-    /// The settings of the deleted peers that were trusted by a key or a private CA. Messages for them may still be queued,
+    /// The settings of the deleted peers that were trusted by a key or a certificate. Messages for them may still be queued,
     /// and must not go to whoever has the name in the DNS.
     deleted: Arc<Mutex<BTreeMap<Box<str>, PeerStreams>>>,
 }
@@ -79,7 +79,7 @@ impl Peers {
     /// Must be called before a peer disappears from the view.
     pub fn record_deletion(&self, peer: &PeerConfig) {
         let streams = &peer.streams;
-        if streams.pairing.is_some() || !streams.keys.is_empty() || !streams.authorities.is_empty() {
+        if streams.pairing.is_some() || streams.proof == AuthMethod::Certificate {
             self.deleted.lock().unwrap_or_else(PoisonError::into_inner).insert(peer.domain.clone(), streams.clone());
         }
     }

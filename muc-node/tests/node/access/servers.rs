@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
-use warren_testkit::site::{SERVICE_FILE, Site};
+use warren_testkit::site::{SERVICE_FILE, Site, manifest};
 
 use crate::common::TIMEOUT;
 
@@ -59,4 +59,26 @@ async fn loopback_is_dialled_only_for_a_domain_that_a_manifest_names() {
     site.declare_room("ops", "affiliations: {entries: []}, openTo: ['*']");
     site.ok("reload").await;
     assert!(!is_dialled_back(&site, "b.fleet.lit").await);
+}
+
+fn declare_peer(site: &Site, auth: &str) {
+    let spec = format!("domain: rooms.ship.lit, vouch: {{domains: [ship.lit]}}, {auth}");
+    site.write("ship.yaml", &manifest("FederationPeer", "ship", &spec));
+}
+
+#[tokio::test]
+async fn peer_gets_dialback_only_if_its_manifest_names_it() {
+    let mut site = plain_site().await;
+    for undecided in ["", "auth: {requireTls: false}"] {
+        declare_peer(&site, undecided);
+        site.assert_fails("check manifests", "write auth: {mechanism: External}").await;
+        site.assert_fails("serve --manifests manifests --admin off", "AuthUndecided").await;
+        assert!(!site.path("rooms.db").exists(), "an upgrade must stop before it migrates the store");
+    }
+    declare_peer(&site, "auth: {mechanism: External}");
+    site.start().await;
+    assert!(!is_dialled_back(&site, "rooms.ship.lit").await);
+    declare_peer(&site, "auth: {mechanism: Dialback}");
+    site.ok("reload").await;
+    assert!(is_dialled_back(&site, "rooms.ship.lit").await);
 }

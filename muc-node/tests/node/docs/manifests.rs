@@ -33,7 +33,7 @@ fn validate(block: &str) -> Vec<Diagnostic> {
         // Ignore these two diagnostics. The documentation expects its reader to create the Secrets, and it may show
         // fields that only the Kubernetes operator reads.
         Reason::SecretNotFound | Reason::NotRead => false,
-        Reason::ServiceNotFound | Reason::PeerNotFound => !is_excerpt,
+        Reason::ServiceNotFound | Reason::PeerNotFound | Reason::AuthUndecided => !is_excerpt,
         _ => !(is_excerpt && diagnostic.message == "the field is missing"),
     });
     diagnostics

@@ -261,6 +261,7 @@ metadata: {{name: site{peer}}}
 spec:
   domain: {}
   vouch: {{domains: {vouched:?}}}
+  auth: {{mechanism: External}}
   rooms: {{localparts: [{room}]}}
   endpoints: [{{host: {addr}, port: {S2S_PORT}, directTls: true}}]
   {profile}

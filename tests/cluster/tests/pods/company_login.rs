@@ -106,7 +106,7 @@ fn site_values((chat, users): (&World, &str), (other, other_users): (&World, &st
             "clients": {"networking": {"nodePorts": {"https": port}}},
         },
         "peers": {"other": {
-            "domain": domain(other), "flavour": "Warren",
+            "domain": domain(other), "flavour": "Warren", "auth": {"mechanism": "Dialback"},
             "vouch": {"domains": [other_users]}, "rooms": {"localparts": ["incidents"]},
         }},
         "rooms": {"incidents": {

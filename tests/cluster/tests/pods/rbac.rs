@@ -24,7 +24,7 @@ fn operator_uses_every_granted_permission() {
         chat.apply(SITE).await?;
         let service = json!({
             "domain": "talk.example.org", "homeDomains": ["example.org"],
-            "transport": {"s2s": {"requireTls": false}},
+            "transport": {"s2s": {"requireTls": false, "mechanisms": ["Dialback"]}},
             "store": {"postgres": {"dsnSecretRef": {"name": "site", "key": "component"}}},
         });
         let objects = [

@@ -149,7 +149,7 @@ pub fn site_manifest(chat: &World, replicas: u8, other: &World, uplink: &str) ->
         all = all.replace(from, to);
     }
     let spec = format!(
-        "{{domain: {}, vouch: {{domains: [{}]}}, rooms: {{localparts: [lobby]}}}}",
+        "{{domain: {}, vouch: {{domains: [{}]}}, rooms: {{localparts: [lobby]}}, auth: {{mechanism: Dialback}}}}",
         domain(other),
         other.domain()
     );

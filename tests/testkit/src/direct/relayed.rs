@@ -142,6 +142,7 @@ spec:
   vouch: {{domains: [{other}]}}
   rooms: {{localparts: [ops]}}
   endpoints: [{{host: 127.0.0.1, port: {}, directTls: true}}]
+  auth: {{mechanism: External}}
   profile: Slow
   catchUp: LiveFirst
 ---

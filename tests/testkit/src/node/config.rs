@@ -146,7 +146,26 @@ impl Config {
         let attached = |text: &String| {
             if text.contains("\nkind: MucService\n") { self.with_component_access(text) } else { Ok(text.clone()) }
         };
-        self.manifests.iter().map(|(file, text)| Ok((*file, attached(text)?))).collect()
+        self.manifests.iter().map(|(file, text)| Ok((*file, self.with_s2s_settings(attached(text)?)))).collect()
+    }
+
+    /// In S2S mode, lets the node reach every server on loopback. A FederationPeer without `auth` needs a certificate,
+    /// unless the service can only use dialback.
+    fn with_s2s_settings(&self, text: String) -> String {
+        if self.s2s.is_none() {
+            return text;
+        }
+        let has = |part: &str| self.manifests.iter().any(|(_, text)| text.contains(part));
+        let uses_dialback = has("s2s: {requireTls: false") || has("mechanisms: [Dialback]");
+        let auth = format!("\nspec:\n  auth: {{mechanism: {}}}\n", if uses_dialback { "Dialback" } else { "External" });
+        let documents = text.split_inclusive("\n---").map(|document| {
+            if document.contains("\nkind: FederationPeer\n") && !document.contains("  auth:") {
+                document.replacen("\nspec:\n", &auth, 1)
+            } else {
+                document.replace("    s2s: {", "    s2s: {deniedNetworks: [169.254.0.0/16, 'fe80::/10'], ")
+            }
+        });
+        documents.collect()
     }
 
     /// Inserts the actual component address and secret into the MucService manifest, and leaves all other lines

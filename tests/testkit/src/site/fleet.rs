@@ -92,7 +92,8 @@ impl<const SITES: usize> Fleet<SITES> {
     pub fn declare_peer(&self, site: usize, peer: usize, spec: &str) {
         let domain = self.sites[peer].domain;
         let endpoint = format!("{{host: 127.0.0.1, port: {}, directTls: true}}", self.links[&(site, peer)].port());
-        let spec = format!("domain: rooms.{domain}, endpoints: [{endpoint}], rooms: {{localparts: [ops]}}, {spec}");
+        let common = "auth: {mechanism: External}, rooms: {localparts: [ops]}";
+        let spec = format!("domain: rooms.{domain}, endpoints: [{endpoint}], {common}, {spec}");
         self.sites[site].write(&format!("peer-{domain}.yaml"), &manifest("FederationPeer", domain, &spec));
     }
 

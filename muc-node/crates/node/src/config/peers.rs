@@ -20,6 +20,8 @@ pub(super) fn effective<'a>(
         declared.filter(|peer| !(peer.is_standby() && is_own_domain(service, &peer.domain))).collect();
     let claims = Claims::of(&declared);
     let uses_component = service.is_some_and(|service| matches!(service.transport, Transport::Component(_)));
+    let allows_both = service
+        .is_some_and(|service| matches!(&service.transport, Transport::S2s(s2s) if s2s.external && s2s.dialback));
     let mut peers = BTreeMap::new();
     for original in declared {
         let domain = &original.domain;
@@ -45,6 +47,9 @@ pub(super) fn effective<'a>(
                  transport.s2s"
             );
             peer.suspended = true;
+        }
+        if allows_both && peer.streams.proof == AuthMethod::Any {
+            peer.streams.proof = AuthMethod::Certificate;
         }
         if let Vouch::Domains(entries) = &mut peer.vouch {
             entries.retain(|entry| {

@@ -193,6 +193,15 @@ async fn stalled_dialback_is_blamed_on_the_dns_only_if_that_is_needed_and_dead()
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_peer_that_needs_a_certificate_gets_no_stream_without_tls() {
+    let mut site = Site::default();
+    site.peers.entry("a.lit".into()).or_default().streams.proof = AuthMethod::Certificate;
+    let network = MockNetwork::server(Duration::ZERO, Duration::from_millis(10));
+    Service::new(None, site).open(&network).await.unwrap_err();
+    assert_eq!(network.keys_per_stream(), [0]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn link_local_addresses_are_denied_by_default() {
     let service = Service::plain();
     let link_local = ["169.254.7.7", "fe80::7", "::ffff:169.254.7.7"];

@@ -194,6 +194,7 @@ fn contradictory_values_are_refused_with_a_remedy() {
         (with("clients.users={guest-1}"), "users"),
         (with("service.clients.publicUrl=https://chat.lit"), "set the value clients.publicUrl instead"),
         (with("peers.a.domain=rooms.a.lit,peers.a.vouch.domains={a.lit}"), "federation needs S2S mode"),
+        (with("pairing.enabled=true,peers.a.domain=rooms.a.lit,peers.a.vouch.any=true"), "peers.a.auth.mechanism"),
         (
             with("clients.users={a},service.clients.accountsSecretRef.name=s,service.clients.accountsSecretRef.key=k"),
             "Remove one of the two",

@@ -58,7 +58,7 @@ fn descend<'a>(parent: &'a mut Value, step: &str) -> &'a mut Value {
 
 /// Whether the validator finds no fault in the object, apart from missing Secrets.
 fn validator_accepts(case: &Case) -> Result<bool> {
-    let s2s = json!({"metadata": {"name": "rooms"}, "spec": {"transport": {"component": null, "s2s": {}}}});
+    let s2s = json!({"metadata": {"name": "rooms"}, "spec": {"transport": {"component": null, "s2s": {"mechanisms": ["External"]}}}});
     let mut declared =
         Declared { services: vec![from_value(merged(&base("MucService"), &s2s))?], ..Declared::default() };
     let object = case.object.clone();

@@ -215,3 +215,43 @@ fn pod_on_sqlite_is_stopped_only_for_an_image_that_runs() {
         Ok(())
     });
 }
+
+#[test]
+fn new_image_waits_until_each_peer_has_chosen_its_authentication() {
+    scenario(async |cluster| {
+        cluster.require(REQUIRED_CAPABILITIES)?;
+        let world = World::new(cluster, "dialback").await?;
+        let _operator = world.operator("operator", false)?;
+        let mut chat = world.workload("chat", "postgres://warren:one@db.chat/rooms").await?;
+        let expect_image = async |expected: &str| {
+            eventually(expected, async || {
+                let deployment = world.get("deployment", "chat").await?;
+                ensure!(deployment["spec"]["template"]["spec"]["containers"][0]["image"] == expected);
+                Ok(())
+            })
+            .await
+        };
+        chat["spec"]["transport"] = json!({"s2s": {}});
+        chat["spec"]["image"] = json!("warren:old");
+        world.apply(&chat).await?;
+        expect_image("warren:old").await?;
+        let mut peer = json!({"apiVersion": "warren.chat/v1", "kind": "FederationPeer", "metadata": {"name": "ship"},
+            "spec": {"domain": "rooms.ship.lit", "vouch": {"domains": ["ship.lit"]}}});
+        world.apply(&peer).await?;
+        world.wait_for_condition("fpeer", "ship", "Accepted", "False").await?;
+
+        chat["spec"]["image"] = json!("warren:next");
+        world.apply(&chat).await?;
+        eventually("the service says why it waits", async || {
+            let service = world.get("mucs", "chat").await?;
+            ensure!(service["status"]["conditions"].to_string().contains("AuthUndecided"), "{service}");
+            Ok(())
+        })
+        .await?;
+        expect_image("warren:old").await?;
+
+        peer["spec"]["auth"] = json!({"mechanism": "Dialback"});
+        world.apply(&peer).await?;
+        expect_image("warren:next").await
+    });
+}

@@ -129,6 +129,9 @@ impl Site {
         let mut peer = json!({"domain": other.domain, "flavour": "Warren",
             "vouch": {"domains": [format!("{}.lit", other.name)]},
             "timers": {"ackTimeout": "5s", "peeringGrace": "5s", "retry": "500ms"}});
+        if transport.get("s2s").is_some() {
+            peer["auth"] = json!({"mechanism": "External"});
+        }
         let mut federation = json!({"jidExposure": "Real"});
         if self.name == "hq" {
             peer["rooms"] = json!({"localparts": ["bridge"]});
