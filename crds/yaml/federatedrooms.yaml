@@ -628,6 +628,18 @@ spec:
                   rule: self == oldSelf
                 - message: "the name is reserved for a private conversation: choose another"
                   rule: "!self.matches('^dm~[a-z2-7]{26}$')"
+              openTo:
+                description: |-
+                  Further domains whose users may list, enter and read this room, like spec.clients.openTo of the MucService. A
+                  members-only room still admits only its members. At most 64 entries. Default: none.
+                items:
+                  maxLength: 253
+                  minLength: 1
+                  pattern: ^(\*|(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*)$
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: set
               serviceRef:
                 description: The MucService that hosts the room. Immutable.
                 properties:
@@ -1447,6 +1459,15 @@ spec:
                   rule: self == oldSelf
                 - message: "the name is reserved for a private conversation: choose another"
                   rule: "!self.matches('^dm~[a-z2-7]{26}$')"
+              openTo:
+                items:
+                  maxLength: 253
+                  minLength: 1
+                  pattern: ^(\*|(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*)$
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: set
               serviceRef:
                 properties:
                   name:

@@ -74,7 +74,8 @@ spec:
               auth:
                 description: |-
                   How the peer must authenticate in S2S mode. In component mode, the XMPP server authenticates peers, so this
-                  field is refused with the reason AuthNotEnforceable. Default: the settings in transport.s2s of the MucService.
+                  field is refused with the reason AuthNotEnforceable. Required in S2S mode, unless transport.s2s of the MucService
+                  lists only one mechanism.
                 nullable: true
                 properties:
                   caBundleRef:
@@ -102,8 +103,9 @@ spec:
                     type: object
                   mechanism:
                     description: |-
-                      The required mechanism. External: a certificate. Dialback: server dialback. Default: External if caBundleRef or
-                      pinnedSha256 is set, and otherwise any mechanism that transport.s2s allows.
+                      The required mechanism. External: a certificate. Dialback: whoever answers at the peer's address counts as the
+                      peer. Default: External if caBundleRef or pinnedSha256 is set, and otherwise the only mechanism that transport.s2s
+                      lists. If that allows both, the peer is refused with the reason AuthUndecided.
                     enum:
                     - External
                     - Dialback
@@ -524,8 +526,9 @@ spec:
               remoteModeration:
                 description: |-
                   What happens to the local copy of a message that a moderator on the peer removes (XEP-0425), regardless of its
-                  author. Honour: it is deleted. Hide (default): it is hidden from users, and its files are deleted, but its text
-                  remains in the room log. Ignore: it stays visible, and the peer's moderators are notified of that.
+                  author. Honour: it is deleted. Hide: it is hidden from users and its files are deleted, but its text remains in
+                  the room log for six to seven days. Ignore: it stays visible, and the peer's moderators are notified of that.
+                  Default Honour with auth.pairing, and otherwise Hide.
                 enum:
                 - Honour
                 - Hide

@@ -970,6 +970,19 @@ spec:
                     - clientId
                     - issuer
                     type: object
+                  openTo:
+                    description: |-
+                      Further domains whose users may list, enter and read the rooms that are not members-only. `*.example.org` covers
+                      all domains below example.org, and `*` every domain. At most 64 entries. Default: only the users of homeDomains,
+                      those who arrive through a peer, and addresses with an affiliation in the room.
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^(\*|(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*)$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   proxy:
                     description: The load balancers and reverse proxies that report the address of each client.
                     nullable: true
@@ -2271,7 +2284,7 @@ spec:
                         description: |-
                           Networks, in CIDR notation, that the service never connects to when another server's DNS records point there. The
                           endpoints of a FederationPeer are exempt. A list replaces the default, and an empty list denies nothing. Default: the
-                          link-local networks 169.254.0.0/16 and fe80::/10.
+                          link-local networks, and for domains that no manifest names also the private and loopback networks.
                         items:
                           maxLength: 64
                           minLength: 1
@@ -3451,6 +3464,15 @@ spec:
                     - clientId
                     - issuer
                     type: object
+                  openTo:
+                    items:
+                      maxLength: 253
+                      minLength: 1
+                      pattern: ^(\*|(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*)$
+                      type: string
+                    maxItems: 64
+                    type: array
+                    x-kubernetes-list-type: set
                   proxy:
                     nullable: true
                     properties:
