@@ -83,12 +83,7 @@ impl<'a> Policy<'a> {
 
     /// The further accounts that the same person has on this site and on the room's equal sites.
     pub fn other_accounts_of(self, user: &BareJid) -> Vec<BareJid> {
-        let Some(name) = user.node().filter(|_| self.is_user_of_equal_site(user)) else { return Vec::new() };
-        let equal_sites = self.site.peers.values().filter(|peer| peer.is_equal);
-        let parents = equal_sites.filter_map(|peer| Some(peer.domain.split_once('.')?.1));
-        let domains = self.site.home_domains.iter().map(|domain| &**domain).chain(parents);
-        let others = domains.filter(|domain| *domain != user.domain().as_str());
-        others.filter_map(|domain| BareJid::new(&format!("{name}@{domain}")).ok()).collect()
+        if self.is_user_of_equal_site(user) { self.site.namesakes_on_equal_sites(user) } else { Vec::new() }
     }
 
     /// The addresses that this room has on the other equal sites.

@@ -129,6 +129,16 @@ impl Site {
             || self.is_admin(user)
     }
 
+    /// The other addresses with the localpart of `user`, in the user domains of this site and of its equal sites.
+    pub fn namesakes_on_equal_sites(&self, user: &BareJid) -> Vec<BareJid> {
+        let Some(name) = user.node() else { return Vec::new() };
+        let equal_sites = self.peers.values().filter(|peer| peer.is_equal);
+        let parents = equal_sites.filter_map(|peer| Some(peer.domain.split_once('.')?.1));
+        let domains = self.home_domains.iter().map(|domain| &**domain).chain(parents);
+        let others = domains.filter(|domain| *domain != user.domain().as_str());
+        others.filter_map(|domain| BareJid::new(&format!("{name}@{domain}")).ok()).collect()
+    }
+
     /// Whether an administrator has written `domain`, or a suffix that covers it, in a manifest.
     pub fn names(&self, domain: &str) -> bool {
         self.home_domains.contains(domain)

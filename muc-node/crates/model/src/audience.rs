@@ -44,6 +44,8 @@ pub struct DeclaredMembers {
     affiliations: Box<[(BareJid, Affiliation)]>,
     /// See [`RoomConfig::affiliations_authoritative`].
     pub is_authoritative: bool,
+    /// See [`RoomConfig::has_equal_sites`].
+    pub has_equal_sites: bool,
 }
 
 impl DeclaredMembers {
@@ -71,6 +73,7 @@ impl From<&RoomConfig> for DeclaredMembers {
             members_only: (config.members_only || !config.unset.members_only).then_some(config.members_only),
             affiliations: config.affiliations.iter().map(|(address, value)| (address.clone(), *value)).collect(),
             is_authoritative: config.affiliations_authoritative,
+            has_equal_sites: config.has_equal_sites(),
         }
     }
 }

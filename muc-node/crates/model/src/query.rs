@@ -151,9 +151,13 @@ pub enum Query {
         /// The room.
         room: RoomId,
     },
-    /// The entries of the affiliation lists of all rooms that have one of these addresses, in any order. Returns
-    /// [`QueryResult::Affiliations`].
-    Affiliations(Box<[BareJid; 3]>),
+    /// What all rooms have stored about the membership of one user. Returns [`QueryResult::Memberships`].
+    Memberships {
+        /// The user.
+        user: BareJid,
+        /// The further addresses whose entries can apply to the user, such as the domain.
+        others: Vec<BareJid>,
+    },
     /// All stored configuration objects, ordered by kind, namespace and name. Returns [`QueryResult::Objects`].
     Objects,
     /// The bans that apply to all rooms. Returns [`QueryResult::ServiceBans`].
@@ -221,8 +225,8 @@ pub enum QueryResult {
     Occupied(Vec<BareJid>),
     /// One page of rooms.
     Rooms(Vec<RoomSummary>),
-    /// Entries of affiliation lists, each with the address of its room.
-    Affiliations(Vec<(BareJid, AffiliationRow)>),
+    /// The stored memberships of one user.
+    Memberships(Memberships),
     /// The stored configuration objects.
     Objects(Vec<ObjectSummary>),
     /// The bans that apply to all rooms.
@@ -320,6 +324,15 @@ pub struct Backlog {
     /// For each lane and remote domain, the number of the last commit whose delivery is confirmed. Ordered by lane and
     /// then by [`Path`].
     pub watermarks: Vec<(Lane, Path, Batch)>,
+}
+
+/// The result of [`Query::Memberships`], in any order.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Memberships {
+    /// The matching entries of the affiliation lists, each with the address of its room.
+    pub entries: Vec<(BareJid, AffiliationRow)>,
+    /// The rooms that have a [`crate::RecordRow::DISMISSAL`] for the user.
+    pub dismissed_from: Vec<BareJid>,
 }
 
 /// An entry in a room listing.

@@ -265,6 +265,8 @@ impl RecordRow {
     /// The key of the record that puts an undeclared room into bookmarks. Its body is the name of a
     /// [`crate::BookmarkFor`], a space and the room's title. It starts with `user:` if a user has made that choice.
     pub const BOOKMARK: &str = "bookmark";
+    /// The prefix of the records that override a membership by a group or a manifest. A space and the user follow.
+    pub const DISMISSAL: &str = "dismissal";
     /// The key of the record whose body is the namespace that has declared the room last. Unlike a field of the
     /// configuration, it survives the writes of an earlier release.
     pub const NAMESPACE: &str = "namespace";

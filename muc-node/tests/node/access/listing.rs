@@ -70,6 +70,19 @@ async fn declared_room_is_listed_for_its_members_while_it_is_not_loaded() {
 }
 
 #[tokio::test]
+async fn room_is_not_listed_for_a_removed_member_of_its_group() {
+    let mut site = site().await;
+    let groups = "groups: [{name: board, affiliation: Member}]";
+    site.declare_room("x", &format!("{PRIVATE}, {groups}, {}", members(&[("alice@hq.lit", "Owner")])));
+    site.start().await;
+    let mut alice = site.login("alice").await.unwrap();
+    for (affiliation, expected) in [("none", &["alice"][..]), ("member", &["alice", "bob"])] {
+        set_affiliation(&mut alice, &site.room("x"), "bob@hq.lit", affiliation).await;
+        assert_eq!(finders(&site).await, expected);
+    }
+}
+
+#[tokio::test]
 async fn users_private_room_is_listed_for_its_members_and_tells_others_nothing() {
     let mut site = site().await;
     site.start().await;

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 use jid::{BareJid, NodePart};
 use warren_control::Registry;
+use warren_model::query::Memberships as Stored;
 use warren_model::{Affiliation, AffiliationRow, DeclaredMembers, Group, Query};
 use warren_room::Site;
 use warren_xmpp::Stanza;
@@ -22,15 +23,24 @@ const MAX_REQUESTS_BEFORE_STRANGER: usize = 100;
 
 /// The requests for the room list that wait for their user's entries. The store is reading those of the first.
 #[derive(Debug, Default)]
-pub(super) struct Lookups(VecDeque<(BareJid, Stanza)>);
+pub(super) struct Lookups(VecDeque<Lookup>);
+
+#[derive(Debug)]
+struct Lookup {
+    user: BareJid,
+    others: Vec<BareJid>,
+    request: Stanza,
+}
 
 impl Lookups {
     pub(super) fn has_room_for(&self, user: &BareJid, site: &Site) -> bool {
         self.0.len() < if site.is_open_to(user) { MAX_WAITING_REQUESTS } else { MAX_REQUESTS_BEFORE_STRANGER }
     }
 
-    pub(super) fn push(&mut self, user: BareJid, request: Stanza, requests: &mut Vec<Request>) {
-        self.0.push_back((user, request));
+    pub(super) fn push(&mut self, user: BareJid, request: Stanza, site: &Site, requests: &mut Vec<Request>) {
+        let [_, wildcard, domain] = addresses(&user);
+        let others = [wildcard, domain].into_iter().chain(other_accounts(&user, site)).collect();
+        self.0.push_back(Lookup { user, others, request });
         if self.0.len() == 1 {
             self.read_first(requests);
         }
@@ -38,14 +48,15 @@ impl Lookups {
 
     /// Takes the request whose read has ended, and starts the next read.
     pub(super) fn pop(&mut self, requests: &mut Vec<Request>) -> Option<(BareJid, Stanza)> {
-        let first = self.0.pop_front();
+        let Lookup { user, request, .. } = self.0.pop_front()?;
         self.read_first(requests);
-        first
+        Some((user, request))
     }
 
     fn read_first(&self, requests: &mut Vec<Request>) {
-        if let Some((user, _)) = self.0.front() {
-            requests.push(Request::Read(READ_MEMBERSHIPS, Query::Affiliations(addresses(user).into())));
+        if let Some(Lookup { user, others, .. }) = self.0.front() {
+            let query = Query::Memberships { user: user.clone(), others: others.clone() };
+            requests.push(Request::Read(READ_MEMBERSHIPS, query));
         }
     }
 }
@@ -57,28 +68,41 @@ fn addresses(user: &BareJid) -> [BareJid; 3] {
     [user.clone(), wildcard, domain]
 }
 
+/// The accounts whose ban covers `user` in a room on the equal sites.
+fn other_accounts(user: &BareJid, site: &Site) -> Vec<BareJid> {
+    if site.is_home_user(user) && site.peers.values().any(|peer| peer.is_equal) {
+        site.namesakes_on_equal_sites(user)
+    } else {
+        Vec::new()
+    }
+}
+
 /// The rooms of one user.
 pub(super) struct Memberships<'a> {
     addresses: [BareJid; 3],
-    /// The stored entries for `addresses`, by room. Those of groups are omitted, because they may be outdated.
+    other_accounts: Vec<BareJid>,
+    /// The stored entries by room. Those of groups are omitted, because they may be outdated.
     stored: BTreeMap<BareJid, Vec<AffiliationRow>>,
+    dismissed_from: Vec<BareJid>,
     registry: &'a Registry,
     site: &'a Site,
 }
 
 impl<'a> Memberships<'a> {
-    /// `entries` is the result of [`Query::Affiliations`].
-    pub(super) fn new(
-        user: &BareJid,
-        entries: Vec<(BareJid, AffiliationRow)>,
-        registry: &'a Registry,
-        site: &'a Site,
-    ) -> Self {
+    pub(super) fn new(user: &BareJid, read: Stored, registry: &'a Registry, site: &'a Site) -> Self {
+        let Stored { entries, dismissed_from } = read;
         let mut stored: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (room, row) in entries.into_iter().filter(|(_, row)| !row.is_from_group()) {
             stored.entry(room).or_default().push(row);
         }
-        Self { addresses: addresses(user), stored, registry, site }
+        Self {
+            addresses: addresses(user),
+            other_accounts: other_accounts(user, site),
+            stored,
+            dismissed_from,
+            registry,
+            site,
+        }
     }
 
     /// Whether the user may use `room` without being a member, unless it is members-only.
@@ -115,6 +139,11 @@ impl<'a> Memberships<'a> {
             Some(value) => value >= Affiliation::Member,
             None => clients.flatten().is_some_and(|room| room.clients.groups.keys().any(|name| is_in_group(name))),
         };
-        is_listed && self.site.ban_of_local_user(user).is_none()
+        let is_banned =
+            |account: &BareJid| self.site.bans.get(account).is_some() || entry(account) == Some(Affiliation::Outcast);
+        is_listed
+            && !self.dismissed_from.contains(room)
+            && self.site.ban_of_local_user(user).is_none()
+            && !(declared.is_some_and(|it| it.has_equal_sites) && self.other_accounts.iter().any(is_banned))
     }
 }

@@ -23,8 +23,8 @@ use jid::{BareJid, Jid};
 use warren_control::Registry;
 use warren_egress::Egress;
 use warren_model::conversation::is_conversation;
-use warren_model::query::RoomSummary;
-use warren_model::{AffiliationRow, Generation, Now, Query, QueryResult, RoomConfig};
+use warren_model::query::{Memberships as StoredMemberships, RoomSummary};
+use warren_model::{Generation, Now, Query, QueryResult, RoomConfig};
 use warren_room::{Effect, Site, conversation, copy, user_created_config};
 use warren_xmpp::adhoc::completed_response;
 use warren_xmpp::broadcast::{GroupChange, Output};
@@ -170,26 +170,26 @@ impl ServiceState {
         }
         let user = from.to_bare();
         if site.is_open_to(&user) && self.rooms.private(registry).next().is_none() {
-            return self.disco_items(&request, &user, Vec::new(), (registry, site), now);
+            return self.disco_items(&request, &user, StoredMemberships::default(), (registry, site), now);
         }
         if !self.lookups.has_room_for(&user, site) {
             return overloaded(&request, OVERLOADED);
         }
-        self.lookups.push(user, request, requests);
+        self.lookups.push(user, request, site, requests);
         None
     }
 
     /// The response to a user's disco#items query: the local rooms that are listed for the user, and the peers' rooms
-    /// that the user can join. `entries` are the user's stored affiliations.
+    /// that the user can join.
     fn disco_items(
         &self,
         request: &Stanza,
         user: &BareJid,
-        entries: Vec<(BareJid, AffiliationRow)>,
+        stored: StoredMemberships,
         (registry, site): (&Registry, &Site),
         now: Now,
     ) -> Option<Bytes> {
-        let memberships = Memberships::new(user, entries, registry, site);
+        let memberships = Memberships::new(user, stored, registry, site);
         let mut rooms: Vec<_> = self.rooms.visible(registry, &memberships).collect();
         if rooms.is_empty() && !site.is_open_to(user) {
             let text = Some("this service is not open to your domain: ask a room's admin to make you a member");
@@ -317,8 +317,8 @@ pub(crate) fn handle_room_page(node: &mut Node, page: Result<Vec<RoomSummary>, S
 /// Responds to the request for the room list that has waited for its user's affiliations.
 pub(crate) fn handle_memberships(node: &mut Node, result: Result<QueryResult, String>, now: Now) {
     let Some((user, request)) = node.service.lookups.pop(&mut node.requests) else { return };
-    let reply = if let Ok(QueryResult::Affiliations(entries)) = result {
-        node.service.disco_items(&request, &user, entries, (node.config.registry(), node.config.site()), now)
+    let reply = if let Ok(QueryResult::Memberships(stored)) = result {
+        node.service.disco_items(&request, &user, stored, (node.config.registry(), node.config.site()), now)
     } else {
         overloaded(&request, "the room list could not be read: try again")
     };

@@ -22,7 +22,7 @@ use crate::state::{Nick, Occupant, Outbox, Refusal, RoomInfo, RoomView};
 struct Dismissal;
 
 impl Record for Dismissal {
-    const KIND: &str = "dismissal";
+    const KIND: &str = RecordRow::DISMISSAL;
 }
 
 /// The dismissed users. Each still has a grant, so the groups and the manifest bound their number.

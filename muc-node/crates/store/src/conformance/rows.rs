@@ -211,13 +211,11 @@ pub fn read_contents(reader: &mut dyn Reader, domains: &[&str], window: LoadLimi
         .map(|room| {
             let rows = reader.load_room(&room.jid, window).expect("load_room").expect("a listed room exists");
             for row in &rows.affiliations {
-                let query = crate::Query::Affiliations([(); 3].map(|()| row.jid.clone()).into());
-                let Ok(crate::QueryResult::Affiliations(found)) = reader.read(&query) else {
+                let query = crate::Query::Memberships { user: row.jid.clone(), others: vec![room.jid.clone()] };
+                let Ok(crate::QueryResult::Memberships(found)) = reader.read(&query) else {
                     panic!("{query:?} failed")
                 };
-                assert!(
-                    found.contains(&(room.jid.clone(), row.clone())) && found.iter().all(|(_, it)| it.jid == row.jid)
-                );
+                assert!(found.entries.contains(&(room.jid.clone(), row.clone())), "{query:?}");
             }
             (rows, reader.page(room.id, Seq(0), usize::MAX).expect("page"))
         })

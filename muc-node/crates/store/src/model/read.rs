@@ -69,12 +69,7 @@ impl Model {
                 let listed = self.rooms(domain, None, usize::MAX).into_iter();
                 QueryResult::Rooms(listed.filter(|summary| summary.id == *room).collect())
             }
-            Query::Affiliations(addresses) => {
-                let rooms = self.addresses.values().filter_map(|id| self.rooms.get(id));
-                let entries = rooms.flat_map(|room| room.affiliations.values().map(move |row| (&room.row.jid, row)));
-                let entries = entries.filter(|(_, row)| addresses.contains(&row.jid));
-                QueryResult::Affiliations(entries.map(|(room, row)| (room.clone(), row.clone())).collect())
-            }
+            Query::Memberships { user, others } => QueryResult::Memberships(self.memberships(user, others)),
             Query::Recoveries => QueryResult::Recoveries(self.recoveries.values().cloned().collect()),
             Query::SharedRooms { domain, sites, after, max } => {
                 QueryResult::SharedRooms(self.shared_rooms(domain, sites, after, *max))
@@ -84,6 +79,18 @@ impl Model {
             Query::ServiceBans => QueryResult::ServiceBans(self.service_bans.values().cloned().collect()),
             Query::File(query) => self.query_files(query),
             Query::Objects => QueryResult::Objects(self.objects.values().map(Into::into).collect()),
+        }
+    }
+
+    fn memberships(&self, user: &BareJid, others: &[BareJid]) -> warren_model::query::Memberships {
+        let rooms = || self.addresses.values().filter_map(|id| self.rooms.get(id));
+        let entries = rooms().flat_map(|room| room.affiliations.values().map(move |row| (&room.row.jid, row)));
+        let entries = entries.filter(|(_, row)| row.jid == *user || others.contains(&row.jid));
+        let key = format!("{} {user}", warren_model::RecordRow::DISMISSAL);
+        let dismissing = rooms().filter(|room| room.records.contains_key(key.as_str()));
+        warren_model::query::Memberships {
+            entries: entries.map(|(room, row)| (room.clone(), row.clone())).collect(),
+            dismissed_from: dismissing.map(|room| room.row.jid.clone()).collect(),
         }
     }
 

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::sync::LazyLock;
 
 use jid::BareJid;
-use warren_model::query::Trimmed;
+use warren_model::query::{Memberships, Trimmed};
 use warren_model::{
     AffiliationRow, FmucKeyRow, LogRow, Object, ObjectName, ObjectSummary, OccupantRow, Path, PeeringRow, RecordRow,
     RoomId, RoomRow, RoomRows, Routed, Seq, UnixMs,
@@ -90,10 +90,7 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
             let statements = [plain(D::SNAPSHOT)].into_iter().chain(files::statements(query)).chain([plain("COMMIT")]);
             files::decode(query, db.select(statements.collect())?.into_iter().skip(1))?
         }
-        Query::Affiliations(addresses) => {
-            let read = |columns: &mut Columns| Ok((address(columns)?, AffiliationRow::read(columns)?));
-            QueryResult::Affiliations(select_all(db, affiliations(addresses), read)?)
-        }
+        Query::Memberships { user, others } => QueryResult::Memberships(memberships(db, user, others)?),
         Query::Objects => QueryResult::Objects(objects(db)?),
         Query::Recoveries => QueryResult::Recoveries(select_all(db, site_recovery::select(), site_recovery::read)?),
         Query::PeerProtocols => QueryResult::PeerProtocols(
@@ -108,14 +105,27 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
     })
 }
 
-fn affiliations(addresses: &[BareJid; 3]) -> Statement<'_> {
+fn memberships<D: Database>(db: &mut D, user: &BareJid, others: &[BareJid]) -> Result<Memberships, D::Error> {
     let columns: Vec<_> = AffiliationRow::COLUMNS.iter().map(|(name, _)| format!("affiliation.{name}")).collect();
-    let sql = format!(
+    let params: Vec<_> = [user].into_iter().chain(others).map(Field::value).collect();
+    let placeholders: Vec<_> = (1..=params.len()).map(|n| format!("?{n}")).collect();
+    let entries = format!(
         "SELECT room.domain, room.localpart, {} FROM room JOIN affiliation ON affiliation.room = room.id \
-         WHERE affiliation.jid IN (?1, ?2, ?3)",
-        columns.join(", ")
+         WHERE affiliation.jid IN ({})",
+        columns.join(", "),
+        placeholders.join(", ")
     );
-    Statement::new(sql, addresses.each_ref().map(Field::value))
+    let dismissals = Statement::new(
+        "SELECT room.domain, room.localpart FROM room JOIN room_record ON room_record.room = room.id \
+         WHERE room_record.key = ?1",
+        [super::Value::Text(format!("{} {user}", RecordRow::DISMISSAL).into())],
+    );
+    let [_, entries, dismissals, _] =
+        select(db, [plain(D::SNAPSHOT), Statement { sql: entries.into(), params }, dismissals, plain("COMMIT")])?;
+    Ok(Memberships {
+        entries: decode_all(entries, |columns| Ok((address(columns)?, AffiliationRow::read(columns)?)))?,
+        dismissed_from: decode_all(dismissals, address)?,
+    })
 }
 
 pub fn plain(sql: &'static str) -> Statement<'static> {
