@@ -1,5 +1,6 @@
 //! Reads the access that a resource grants, whether or not the resource is valid. An invalid entry grants nothing.
 
+use warren_model::DomainSet;
 use warren_model::grants::{Grants, RoomGrants, ServiceGrants, Source};
 
 use super::users::{Domains, admins, affiliations};
@@ -34,6 +35,7 @@ pub fn room_grants(room: &FederatedRoom, secrets: &Secrets, is_unread: impl Fn(&
         password: password.map_or(Source::Gone, read),
         affiliations: Some(affiliations(entries, &Domains::default(), &mut findings())),
         groups: clients::groups(&spec.groups, &mut findings()),
+        open_to: clients::open_to("", &spec.open_to, &mut findings()),
         webhooks: webhooks.collect(),
     })
 }
@@ -59,5 +61,6 @@ pub fn service_grants(service: &MucService, secrets: &Secrets, is_unread: impl F
         accounts,
         admins: admins(&service.spec, &mut findings),
         admin_group: clients.and_then(|clients| clients.admin_group.clone()),
+        open_to: clients.map_or_else(DomainSet::all, |spec| clients::open_to("", &spec.open_to, &mut findings)),
     })
 }

@@ -27,6 +27,12 @@ impl DomainSet {
         self.0.contains("*") || self.names(domain)
     }
 
+    /// The domains that both sets cover.
+    #[must_use]
+    pub fn intersection(&self, other: &Self) -> Self {
+        Self(self.0.union(&other.0).filter(|entry| self.covers(entry) && other.covers(entry)).cloned().collect())
+    }
+
     /// Whether an entry other than `*` matches `domain`.
     pub fn names(&self, domain: &str) -> bool {
         // `*` sorts before every character of a domain. A suffix keeps its dot, and so matches whole labels.

@@ -9,7 +9,7 @@ use std::fmt;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
-use crate::{Affiliation, Body, DeclaredAccount, RoomConfig, ServiceConfig};
+use crate::{Affiliation, Body, DeclaredAccount, DomainSet, RoomConfig, ServiceConfig};
 
 /// Marks the password of a room whose own password is gone.
 const LOCK_PREFIX: &str = "locked-";
@@ -60,6 +60,8 @@ pub struct ServiceGrants {
     pub admins: BTreeSet<BareJid>,
     /// The group of the service administrators.
     pub admin_group: Option<String>,
+    /// The further domains whose users may use the rooms.
+    pub open_to: DomainSet,
 }
 
 /// The access that a `FederatedRoom` grants.
@@ -71,6 +73,8 @@ pub struct RoomGrants {
     pub affiliations: Option<BTreeMap<BareJid, Affiliation>>,
     /// The affiliation that the members of each group have.
     pub groups: BTreeMap<Box<str>, Affiliation>,
+    /// The further domains whose users may use the room.
+    pub open_to: DomainSet,
     /// The SHA-256 hash of each webhook's token, by the webhook's name.
     pub webhooks: BTreeMap<Box<str>, Source<[u8; 32]>>,
 }
@@ -79,7 +83,13 @@ impl Grants {
     /// What a room keeps after the deletion of its `FederatedRoom`. See [`RoomConfig::retained`].
     pub fn of_undeclared_room() -> Self {
         let password = Source::Unread;
-        Self::Room(RoomGrants { password, affiliations: None, groups: BTreeMap::new(), webhooks: BTreeMap::new() })
+        Self::Room(RoomGrants {
+            password,
+            affiliations: None,
+            groups: BTreeMap::new(),
+            open_to: DomainSet::default(),
+            webhooks: BTreeMap::new(),
+        })
     }
 
     /// Removes from `body` the access that is no longer granted, and replaces changed credentials. It adds no account,
@@ -101,12 +111,16 @@ impl ServiceGrants {
             accounts: clients.map(|clients| clients.accounts.clone()).into(),
             admins: service.staff.admins.clone(),
             admin_group: clients.and_then(|clients| clients.admin_group.clone()),
+            open_to: clients.map_or_else(DomainSet::all, |clients| clients.open_to.clone().unwrap_or_default()),
         }
     }
 
     fn restrict(&self, service: &mut ServiceConfig) {
         service.staff.admins.retain(|admin| self.admins.contains(admin));
         let Some(clients) = &mut service.clients else { return };
+        if let Some(open_to) = &mut clients.open_to {
+            *open_to = open_to.intersection(&self.open_to);
+        }
         if clients.admin_group != self.admin_group {
             clients.admin_group = None;
             clients.first_admin_link = None;
@@ -137,6 +151,7 @@ impl RoomGrants {
             config.affiliations.extend(bans.map(|(user, value)| (user.clone(), *value)));
         }
         lower(&mut config.clients.groups, &self.groups);
+        config.clients.open_to = config.clients.open_to.intersection(&self.open_to);
         config.clients.webhooks.retain(|name, stored| match self.webhooks.get(name) {
             Some(Source::Unread) => true,
             Some(Source::Present(hash)) => {
@@ -181,9 +196,12 @@ mod tests {
             password: Source::Gone,
             affiliations: Some(listed),
             groups: BTreeMap::new(),
+            open_to: DomainSet(["a.lit".into(), "b.fleet.lit".into(), "new.lit".into()].into()),
             webhooks: BTreeMap::new(),
         };
+        config.clients.open_to = DomainSet(["a.lit".into(), "*.fleet.lit".into(), "gone.lit".into()].into());
         grants.restrict(&mut config, 1);
+        assert_eq!(config.clients.open_to, DomainSet(["a.lit".into(), "b.fleet.lit".into()].into()));
         let expected = users(&[("lowered", Admin), ("raised", Member), ("pardoned", Outcast), ("banned", Outcast)]);
         assert_eq!(config.affiliations, expected);
         assert!(config.password.as_deref().is_some_and(is_lock));
