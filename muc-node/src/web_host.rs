@@ -100,6 +100,14 @@ impl Host for WebHost {
         Box::pin(actions::fetch_file(&self.api, room, id))
     }
 
+    fn may_read<'a>(
+        &'a self,
+        room: &'a BareJid,
+        user: &'a BareJid,
+    ) -> BoxFuture<'a, Result<bool, warren_admin::Error>> {
+        Box::pin(actions::may_read(&self.api, room, user))
+    }
+
     fn is_budget_spent(&self, peer: &str) -> bool {
         self.api.health().observations().is_budget_spent(peer)
     }

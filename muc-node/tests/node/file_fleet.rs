@@ -146,7 +146,7 @@ async fn file_above_a_ships_limit_is_logged_without_its_id_and_retries_are_limit
     let link = message.get_child("body", ns::CLIENT).context("no body")?.text();
     let node = scenario.fleet.sites[HIDING].node();
     node.wait_for_log("it has 1048577 bytes, and the limit is 1048576").await;
-    assert!(!node.log().contains(link.rsplit('/').nth(1).context("no id")?));
+    assert!(!node.log().contains(link.rsplit('/').nth(2).context("no id")?));
     assert_eq!(files::get(&format!("{link}?status")).await?.json()?["state"], "unavailable");
 
     let deadline = Instant::now() + TIMEOUT;

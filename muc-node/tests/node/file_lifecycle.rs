@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use rusqlite::Connection;
-use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode, ROOM, files};
+use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode, ROOM, files, read_archive};
 use warren_testkit::peers::Port;
 
 use crate::common::{TIMEOUT, eventually, ok_on, run_on};
@@ -84,7 +84,9 @@ async fn restored_backup_and_restored_export_serve_their_files() -> Result<()> {
     std::fs::write(store.with_file_name("room.json"), export.repeat(2))?;
     assert!(ok_on(&store, &restore).await.contains("includes 1 file"));
     node.start_again().await?;
-    assert!(files::download(&url, TIMEOUT).await? == data);
+    // The new store has another key for its signatures.
+    let archive = read_archive(&mut join(&node, "alice", ROOM).await?, ROOM, None, &mut Vec::new()).await?;
+    assert!(files::download(&archive[0].1, TIMEOUT).await? == data);
     ok_on(&store, "erase alice@wonderland.lit --yes").await;
     assert_eq!(stored_bytes(&store), 0);
     Ok(())

@@ -111,7 +111,9 @@ async function shareLargeFile(alice, bob) {
   await inspectIfThorough(alice, "files-delivery");
   await alice.page.keyboard.press("Escape");
   await bob.press(".file button", "Fetch");
-  assert.ok((await (await fetch(await downloadUrl(bob))).text()) === content);
+  const url = await downloadUrl(bob);
+  assert.ok((await bob.page.evaluate(async (url) => (await fetch(url)).text(), url)) === content);
+  assert.equal((await fetch(url)).status, 403, "the link needs a login");
 }
 
 /** @type {(alice: User, bob: User) => Promise<void>} Uses their private conversation. */

@@ -1,4 +1,4 @@
-# XEP-0289 5.2: each site links to its own copy of a file, and a site without files to its direct peer's copy
+# XEP-0289 5.2: each site signs a link to its own copy of a file, and a site without files to its direct peer's copy
 level core
 site wonderland rooms.wonderland.lit upload=alice@wonderland.lit uplink rabbithole -> elsinore@talk.denmark.lit
 site denmark    talk.denmark.lit     files
@@ -21,24 +21,24 @@ alice sends
   </message>
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m1'>
-    <body>https://wonderland/files/000000000000000000000000000000000265069a/map.png</body>
-    <x xmlns='jabber:x:oob'><url>https://wonderland/files/000000000000000000000000000000000265069a/map.png</url></x>
+    <body>https://wonderland/files/000000000000000000000000000000000265069a/{here}/map.png</body>
+    <x xmlns='jabber:x:oob'><url>https://wonderland/files/000000000000000000000000000000000265069a/{here}/map.png</url></x>
     <file xmlns='urn:warren:files:0' id='000000000000000000000000000000000265069a'
-      url='https://wonderland/files/000000000000000000000000000000000265069a/map.png'/>
+      url='https://wonderland/files/000000000000000000000000000000000265069a/{here}/map.png'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{one}'/>
   </message>
 hamlet receives
   <message type='groupchat' from='elsinore@talk.denmark.lit/Alice' id='m1'>
-    <body>https://denmark/files/000000000000000000000000000000000265069a/map.png</body>
-    <x xmlns='jabber:x:oob'><url>https://denmark/files/000000000000000000000000000000000265069a/map.png</url></x>
+    <body>https://denmark/files/000000000000000000000000000000000265069a/{there}/map.png</body>
+    <x xmlns='jabber:x:oob'><url>https://denmark/files/000000000000000000000000000000000265069a/{there}/map.png</url></x>
     <file xmlns='urn:warren:files:0' id='000000000000000000000000000000000265069a'
-      url='https://denmark/files/000000000000000000000000000000000265069a/map.png'/>
+      url='https://denmark/files/000000000000000000000000000000000265069a/{there}/map.png'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='elsinore@talk.denmark.lit' id='{one}'/>
   </message>
 romeo receives
   <message type='groupchat' from='square@rooms.verona.lit/Alice' id='m1'>
-    <body>https://denmark/files/000000000000000000000000000000000265069a/map.png</body>
-    <x xmlns='jabber:x:oob'><url>https://denmark/files/000000000000000000000000000000000265069a/map.png</url></x>
+    <body>https://denmark/files/000000000000000000000000000000000265069a/{there}/map.png</body>
+    <x xmlns='jabber:x:oob'><url>https://denmark/files/000000000000000000000000000000000265069a/{there}/map.png</url></x>
     <stanza-id xmlns='urn:xmpp:sid:0' by='square@rooms.verona.lit' id='{one}'/>
   </message>
 alice is told nothing

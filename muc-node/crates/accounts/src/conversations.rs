@@ -20,8 +20,8 @@ use warren_room::conversation::{bare_retraction, creation_request};
 use warren_room::is_transient_message;
 use warren_xmpp::{IqType, Kind, MessageType, PresenceType, Stanza, ns, result_reply};
 
-pub(super) use self::members::forget_user;
 use self::members::{Access, Intent, Target};
+pub(super) use self::members::{forget_user, membership};
 use self::refusal::Refusal;
 pub(super) use self::remote::Inquiry;
 use super::queues::Job;

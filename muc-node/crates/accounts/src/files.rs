@@ -10,11 +10,14 @@ use jid::BareJid;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use warren_admin::ByteSize;
 use warren_gateway::upload::{self, Refusal, Slot};
-use warren_model::files::FileId;
+use warren_model::Secret;
+use warren_model::conversation::is_conversation;
+use warren_model::files::{FileId, FileSignature};
 use warren_os::clock;
 use warren_store::files::{FileStore, UploadError};
 use warren_xmpp::Stanza;
 
+use super::conversations::membership;
 use super::queues::Job;
 use super::{Accounts, BANNED, Error, Result, random};
 
@@ -83,6 +86,22 @@ impl Accounts {
         Ok(BASE64URL_NOPAD.encode(hmac::sign(&key, format!("upload\0{id}{name}").as_bytes()).as_ref()))
     }
 
+    /// The key of the signatures in the URLs of files.
+    pub async fn file_key(&self) -> Result<Secret> {
+        self.query_files(FileStore::key).await
+    }
+
+    /// Whether `room` is a conversation that does not belong to the account that now has the address `user`. The room
+    /// itself cannot tell that account from an earlier one.
+    pub async fn is_foreign_conversation(&self, user: &BareJid, room: &BareJid) -> Result<bool> {
+        if !is_conversation(room) {
+            return Ok(false);
+        }
+        let user = user.clone();
+        let room = room.clone();
+        self.read(move |db| Ok(membership(db, &user, &room)?.is_none())).await
+    }
+
     /// Runs a read or a small change, which must not wait behind the content of uploads.
     pub async fn query_files<T: Send + 'static, E: Into<Error>>(
         &self,
@@ -142,7 +161,8 @@ impl Accounts {
         let expires_at = clock::wall().plus(SLOT_LIFETIME);
         let id = self.query_files(move |store| store.reserve(random, &user, size, quota, expires_at)).await?;
         let token = self.upload_token(id, &name).await?;
-        let get = format!("{}/files/{id}/{}", files.base_url, encode_file_name(&name));
+        let signature = FileSignature::for_upload(&self.file_key().await?, id, clock::wall());
+        let get = format!("{}/files/{id}/{signature}/{}", files.base_url, encode_file_name(&name));
         let mut put = format!("{get}?token={token}");
         // The type needs no signature, because the upload may state any other.
         let media_type = upload::request(iq).and_then(|request| request.attr("content-type"));

@@ -4,11 +4,13 @@
 //! is destroyed. No query returns an ended file.
 
 mod id;
+mod signature;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 pub use self::id::{FileHash, FileId};
+pub use self::signature::FileSignature;
 use crate::{RoomId, Seq, UnixMs};
 
 /// The maximum size of one stored chunk, and of the result of one read.
@@ -303,7 +305,7 @@ pub enum FileQuery {
     },
     /// The site's totals. Returns `QueryResult::FileUsage`.
     Usage,
-    /// The site's key for [`FileId::new`], which is created with the tables. Returns `QueryResult::FileKey`.
+    /// The site's key for [`FileId::new`] and [`FileSignature`], which is created with the tables. Returns `QueryResult::FileKey`.
     Key,
 }
 

@@ -1,4 +1,4 @@
-//! Ties files to the messages that post them, and points their URLs to this site's copies.
+//! Ties files to the messages that post them, and gives readers signed URLs of this site's copies.
 //!
 //! The room log keeps a message's content as its author wrote it, and lists its files beside it. Only output is
 //! rewritten. `federation/sequence/attachments.rs` passes that list between sites.
@@ -11,8 +11,8 @@ use std::sync::LazyLock;
 
 use jid::Jid;
 use memchr::memmem::Finder;
-use warren_model::files::{FileChange, FileId, FileQuery};
-use warren_model::{LogKind, LogRow, Query, QueryResult, Row, Seq};
+use warren_model::files::{FileChange, FileId, FileQuery, FileSignature};
+use warren_model::{LogKind, LogRow, Query, QueryResult, Row, Seq, UnixMs};
 use warren_xmpp::{Content, El, ns};
 
 use crate::io::{ReadId, Site};
@@ -20,7 +20,7 @@ use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
 use crate::room::Room;
-use crate::state::DecodedRow;
+use crate::state::{DecodedRow, RoomInfo, RoomView};
 
 pub(crate) use self::links::Offsets;
 pub(crate) use warren_federation::wire::MAX_FILES;
@@ -35,7 +35,7 @@ const NOT_POSTED: FixedWording = FixedWording {
 const IN_OTHER_ROOM: FixedWording = FixedWording {
     fact: "file-in-other-room",
     body: "You have already posted this file in another room. It will be deleted with that message, \
-           and may not open on other sites. Upload it again to share it here.",
+           and may not open for the people here. Upload it again to share it here.",
 };
 const ENDED: FixedWording =
     FixedWording { fact: "file-gone", body: "The file in your message has expired or was deleted. Upload it again." };
@@ -130,13 +130,17 @@ fn make_plain_link(room: &mut Room, seq: Seq) {
     }
 }
 
-/// The content with links to this site's copies of `files`. `None` if there are no such copies.
-pub(crate) fn with_local_links(site: &Site, content: &[u8], files: &[FileId]) -> Option<Content> {
+/// The content with freshly signed links to this site's copies of `files`. `None` if there are no such copies.
+pub(crate) fn with_local_links(info: &RoomInfo, now: UnixMs, content: &[u8], files: &[FileId]) -> Option<Content> {
     if files.is_empty() {
         return None;
     }
+    let site = info.site();
     let base = &site.files.as_ref()?.base_url;
-    Some(links::rebase(&Content::from_canonical(content)?, base, |id| files.contains(&id)))
+    Some(links::rewrite(&Content::from_canonical(content)?, |link| {
+        let sign = || FileSignature::for_room(&site.file_key, link.id, info.jid(), link.signature, now);
+        files.contains(&link.id).then(|| link.prefix_at(base, Some(sign())))
+    }))
 }
 
 /// How [`with_local_links`] moves the text of the body.
@@ -146,14 +150,19 @@ pub(crate) fn local_offsets(site: &Site, content: &[u8], files: &[FileId]) -> Of
         && let Some(content) = Content::from_canonical(content)
         && let Some(body) = content.find("body", ns::CLIENT)
     {
-        return Offsets::new(&body.text(), &config.base_url, |id| files.contains(&id));
+        // All signatures have the same length.
+        let signature = Some(FileSignature::default());
+        return Offsets::new(&body.text(), |link| {
+            files.contains(&link.id).then(|| link.prefix_at(&config.base_url, signature))
+        });
     }
     Offsets::default()
 }
 
 /// A message's content as this site's clients get it.
-pub(crate) fn for_clients<'a>(site: &Site, message: &'a Message) -> Cow<'a, [u8]> {
-    let (Some(content), Some(config)) = (with_local_links(site, &message.content, &message.files), &site.files) else {
+pub(crate) fn for_clients<'a>(view: RoomView<'_>, message: &'a Message) -> Cow<'a, [u8]> {
+    let linked = with_local_links(view.info, view.now.wall, &message.content, &message.files);
+    let (Some(content), Some(config)) = (linked, &view.info.site().files) else {
         return Cow::Borrowed(&message.content);
     };
     let marker = |id: &FileId| {
@@ -169,7 +178,7 @@ pub(crate) fn file_element(id: FileId) -> El {
 
 /// The content in a form that no site's rewriting changes. `None` if it has no link.
 pub(crate) fn without_bases(content: &Content) -> Option<Content> {
-    may_have_links(content).then(|| links::rebase(content, "", |_| true))
+    may_have_links(content).then(|| links::rewrite(content, |link| Some(link.prefix_at("", None))))
 }
 
 /// `text` without the links to `files`, followed by the names of those files.

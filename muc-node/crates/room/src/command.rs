@@ -50,6 +50,8 @@ pub enum RoomCommand {
     /// Fetches one of the room's files from another site, although it exceeds a link's size limit or an earlier
     /// transfer has failed. The file's record changes shortly after the response.
     FetchFile(FileId),
+    /// Asks whether a direct user may read the room, and so download its files. Results in [`Response::MayRead`].
+    MayRead(BareJid),
     /// Starts to audit the archive against the peers at the site with this domain. The health of the peerings shows
     /// the result.
     Audit(String),
@@ -139,6 +141,8 @@ pub enum Response {
     Erased(Report),
     /// The outcome of a webhook's post.
     Posted(PostOutcome),
+    /// Whether the user may read the room.
+    MayRead(bool),
     /// Where a message is stored.
     Delivery {
         /// The stanza id.

@@ -204,7 +204,7 @@ impl RoomView<'_> {
             // in which of the two they use.
             writer = writer.el(delay(self.info.jid().as_str(), logged.written_at()));
         }
-        writer = writer.raw(&attachment::for_clients(self.info.site(), message)).leaf(
+        writer = writer.raw(&attachment::for_clients(self, message)).leaf(
             "stanza-id",
             ns::SID,
             &[("by", self.info.jid().as_str()), ("id", &self.info.id_of(row))],

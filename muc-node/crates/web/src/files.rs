@@ -1,8 +1,9 @@
-//! The routes for files, at `/files/ID/NAME`.
+//! The routes for files.
 //!
-//! The URL is the only credential, because XMPP clients do not log in over HTTP. No cookie grants anything here, so the
-//! routes accept any `Host` and any `Origin`.
+//! `/files/ID/NAME` needs the login of a user who may read the file's room. XMPP clients do not log in over HTTP, and use
+//! `/files/ID/SIGNATURE/NAME`. No cookie grants anything there, so that route accepts any `Host` and any `Origin`.
 
+mod access;
 mod arrival;
 mod download;
 mod progress;
@@ -20,6 +21,7 @@ use axum::{Extension, Router, routing};
 use futures::stream;
 use serde::Deserialize;
 use tokio::sync::Semaphore;
+use warren_accounts::encode_file_name;
 use warren_model::files::{FileId, FileRow, Variant};
 use warren_model::gcra::Keyed;
 use warren_tls::ConnectionLimit;
@@ -27,12 +29,17 @@ use warren_tls::ConnectionLimit;
 use crate::headers;
 use crate::listener::Transfer;
 use crate::response::{Refusal, redirect};
+use crate::session::{self, Session};
 use crate::site::{CurrentSite, Website};
+
+pub(super) const PATH: &str = "/files/";
 
 /// The limit for one node. Each upload buffers one chunk.
 const MAX_CONCURRENT_UPLOADS: usize = 128;
 /// It leaves most of the node's capacity for room commands to the administrators.
 const MAX_CONCURRENT_FETCHES: usize = 16;
+/// These are room commands too. Further checks wait for their turn.
+const MAX_CONCURRENT_ACCESS_CHECKS: usize = 16;
 /// The limit for downloads of files that are still arriving. Each of them polls the store.
 const MAX_WAITING_DOWNLOADS: usize = 128;
 
@@ -50,6 +57,7 @@ pub(super) struct Limits {
     /// One image is decoded at a time, which bounds the memory and leaves the other cores to the rooms.
     decoder: tokio::sync::Mutex<()>,
     fetches: Semaphore,
+    access_checks: Semaphore,
     waiting_downloads: Arc<Semaphore>,
     fetch_rates: Mutex<Keyed<FileId>>,
 }
@@ -60,29 +68,42 @@ impl Default for Limits {
             uploads: ConnectionLimit::new(MAX_CONCURRENT_UPLOADS),
             decoder: tokio::sync::Mutex::default(),
             fetches: Semaphore::new(MAX_CONCURRENT_FETCHES),
+            access_checks: Semaphore::new(MAX_CONCURRENT_ACCESS_CHECKS),
             waiting_downloads: Arc::new(Semaphore::new(MAX_WAITING_DOWNLOADS)),
             fetch_rates: Mutex::default(),
         }
     }
 }
 
-/// The routes below `/files`.
-pub(super) fn routes() -> Router {
-    let methods = routing::get(get).post(post).put(upload::put).options(async || (StatusCode::NO_CONTENT, PREFLIGHT));
+pub(super) fn login_routes() -> Router {
+    Router::new().route("/files/{id}/{name}", routing::get(with_login).post(with_login))
+}
+
+pub(super) fn signed_routes() -> Router {
+    let methods = routing::get(with_signature)
+        .post(with_signature)
+        .put(upload::put)
+        .options(async || (StatusCode::NO_CONTENT, PREFLIGHT));
     Router::new()
-        .route("/{id}/{name}", methods)
+        .route("/files/{id}/{signature}/{name}", methods)
         .layer(map_response(async |response: Response| (CROSS_ORIGIN, response)))
 }
 
 #[derive(Deserialize)]
 struct Address {
     id: String,
+    #[serde(default)]
+    signature: String,
     name: String,
 }
 
 impl Address {
     fn id(&self) -> Result<FileId, Refusal> {
         FileId::parse(&self.id).ok_or_else(not_found)
+    }
+
+    fn unsigned_path(&self) -> Result<String, Refusal> {
+        Ok(format!("{PATH}{}/{}", self.id()?, encode_file_name(&self.name)))
     }
 }
 
@@ -99,7 +120,30 @@ struct Parameters {
     slot_type: Option<String>,
 }
 
-async fn get(
+async fn with_login(
+    Extension(site): CurrentSite,
+    Extension(transfer): Extension<Transfer>,
+    session: Option<Session>,
+    Path(address): Path<Address>,
+    Query(parameters): Query<Parameters>,
+    method: Method,
+    request: HeaderMap,
+) -> Response {
+    let respond = async {
+        let Some(session) = session else {
+            if wants_page(&request) {
+                return Ok(session::log_in_for_file(&address.unsigned_path()?));
+            }
+            return Err(needs_login("this link needs a login"));
+        };
+        let file = load(&site, address.id()?).await?;
+        access::check_reader(&site, &file, &session.account.jid).await?;
+        serve(&site, file, &parameters, &method, &request, transfer).await
+    };
+    respond.await.unwrap_or_else(|refusal| refuse(refusal, &request))
+}
+
+async fn with_signature(
     Extension(site): CurrentSite,
     Extension(transfer): Extension<Transfer>,
     Path(address): Path<Address>,
@@ -109,44 +153,51 @@ async fn get(
 ) -> Response {
     let respond = async {
         let file = load(&site, address.id()?).await?;
-        if parameters.status.is_some() {
-            return Ok(progress::json(&site, &file));
+        if access::is_signed(&site, &file, &address.signature).await? {
+            serve(&site, file, &parameters, &method, &request, transfer).await
+        } else if wants_page(&request) {
+            Ok(redirect(&address.unsigned_path()?))
+        } else {
+            Err(needs_login("this link has expired, or is not one of this site's"))
         }
-        if parameters.progress.is_some() {
-            return Ok(progress::page(&site, &file));
-        }
-        let variant = parameters.variant.as_deref().map_or(Some(Variant::Original), Variant::parse);
-        let variant = variant.ok_or_else(Refusal::not_found)?;
-        // A desktop client tries the URL once, as soon as it has the message, which always arrives before the file.
-        if parameters.variant.is_none() && !wants_page(&request) && !file.is_complete(variant) {
-            return arrival::serve(&site, file, &method, transfer).await;
-        }
-        if let Some(manifest) = &file.manifest {
-            let blob = manifest.blob(variant).ok_or_else(Refusal::not_found)?;
-            if file.is_complete(variant) {
-                let content = download::Content { id: file.id, manifest, variant, blob };
-                return Ok(content.serve(&site.services().accounts, transfer, &request));
-            }
-        }
-        let refusal = progress::refusal(&file);
-        if wants_page(&request) { Ok(refusal.finish(progress::page(&site, &file))) } else { Err(refusal) }
     };
     respond.await.unwrap_or_else(|refusal| refuse(refusal, &request))
 }
 
-/// Asks for a file that this site does not fetch by itself.
-async fn post(
-    Extension(site): CurrentSite,
-    Path(address): Path<Address>,
-    Query(parameters): Query<Parameters>,
-    request: HeaderMap,
-) -> Response {
-    let fetch = async { progress::fetch(&site, address.id()?).await };
-    match fetch.await {
-        Ok(file) if parameters.status.is_some() => progress::json(&site, &file),
-        Ok(_) => redirect("?progress"),
-        Err(refusal) => refuse(refusal, &request),
+/// Responds to a request that has access to `file`. A POST asks for a file that this site does not fetch by itself.
+async fn serve(
+    site: &Arc<Website>,
+    file: FileRow,
+    parameters: &Parameters,
+    method: &Method,
+    request: &HeaderMap,
+    transfer: Transfer,
+) -> Result<Response, Refusal> {
+    if method == Method::POST {
+        let file = progress::fetch(site, file.id).await?;
+        return Ok(if parameters.status.is_some() { progress::json(site, &file) } else { redirect("?progress") });
     }
+    if parameters.status.is_some() {
+        return Ok(progress::json(site, &file));
+    }
+    if parameters.progress.is_some() {
+        return Ok(progress::page(site, &file));
+    }
+    let variant = parameters.variant.as_deref().map_or(Some(Variant::Original), Variant::parse);
+    let variant = variant.ok_or_else(Refusal::not_found)?;
+    // A desktop client tries the URL once, as soon as it has the message, which always arrives before the file.
+    if parameters.variant.is_none() && !wants_page(request) && !file.is_complete(variant) {
+        return arrival::serve(site, file, method, transfer).await;
+    }
+    if let Some(manifest) = &file.manifest {
+        let blob = manifest.blob(variant).ok_or_else(Refusal::not_found)?;
+        if file.is_complete(variant) {
+            let content = download::Content { id: file.id, manifest, variant, blob };
+            return Ok(content.serve(&site.services().accounts, transfer, request));
+        }
+    }
+    let refusal = progress::refusal(&file);
+    if wants_page(request) { Ok(refusal.finish(progress::page(site, &file))) } else { Err(refusal) }
 }
 
 async fn load(site: &Website, id: FileId) -> Result<FileRow, Refusal> {
@@ -160,7 +211,15 @@ async fn load(site: &Website, id: FileId) -> Result<FileRow, Refusal> {
 }
 
 fn not_found() -> Refusal {
-    Refusal::new(StatusCode::NOT_FOUND, "there is no such file: it may have been deleted with its message")
+    Refusal::new(
+        StatusCode::NOT_FOUND,
+        "there is no such file in your rooms: it may have been deleted with its message",
+    )
+}
+
+fn needs_login(cause: &str) -> Refusal {
+    let message = format!("{cause}: open it in a browser, or get a new one from the room's archive");
+    Refusal::new(StatusCode::FORBIDDEN, message)
 }
 
 fn wants_page(request: &HeaderMap) -> bool {

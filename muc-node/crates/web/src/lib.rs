@@ -104,6 +104,9 @@ pub trait Host: Send + Sync {
     fn post<'a>(&'a self, room: &'a BareJid, post: Post) -> BoxFuture<'a, Result<PostOutcome, warren_admin::Error>>;
     /// Has a room fetch one of its files from the peer that announced it.
     fn fetch_file<'a>(&'a self, room: &'a BareJid, id: FileId) -> BoxFuture<'a, Result<(), warren_admin::Error>>;
+    /// Asks a room whether a direct user may read it.
+    fn may_read<'a>(&'a self, room: &'a BareJid, user: &'a BareJid)
+    -> BoxFuture<'a, Result<bool, warren_admin::Error>>;
     /// Whether the link to the site with this room domain has used its daily budget.
     fn is_budget_spent(&self, peer: &str) -> bool;
     /// Reports that each listener is open or has reported an error.

@@ -41,6 +41,7 @@ pub(super) fn new() -> Router {
         .route("/join/{token}", get(account_link::page).post(account_link::submit))
         .route("/reset/{token}", get(account_link::page).post(account_link::submit))
         .merge(admin::routes())
+        .merge(files::login_routes())
         .route("/static/{name}", get(assets::builtin))
         .nest("/client", Router::new().route("/{*path}", get(assets::web_client)))
         .fallback(async || Refusal::not_found())
@@ -48,7 +49,7 @@ pub(super) fn new() -> Router {
         .layer(from_fn(check_host_and_origin))
         // A token authenticates a webhook, and its sender may use an internal name. Any `Host` is therefore accepted.
         .nest("/hooks", webhook::routes())
-        .nest("/files", files::routes())
+        .merge(files::signed_routes())
         .route(websocket::PATH, any(websocket::upgrade))
         .route("/.well-known/host-meta", any(websocket::host_meta))
         .route("/.well-known/host-meta.json", any(websocket::host_meta_json))

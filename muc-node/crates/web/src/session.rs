@@ -10,20 +10,22 @@ use axum::http::HeaderMap;
 use axum::http::header::{self, USER_AGENT};
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use cookie::Cookie;
-use percent_encoding::percent_decode_str;
+use cookie::{Cookie, SameSite};
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use warren_accounts::{Account, Token};
 use warren_model::UnixMs;
 use warren_os::clock;
 
 use crate::account_link::has_recent_reset;
+use crate::files;
 use crate::headers::browser_name;
 use crate::response::{Refusal, redirect, with_cookie};
 use crate::site::{CurrentSite, Website};
 
 const COOKIE: &str = "session";
-/// Holds the fragment of the URL that led to the login page. `login.js` sets it.
+/// Holds what led to the login page: the fragment of a URL, which `login.js` sets, or the path of a file.
 const LINK_COOKIE: &str = "warren-link";
+const LINK_LIFETIME: cookie::time::Duration = cookie::time::Duration::minutes(15);
 /// Tells the web client that its cache may belong to another account. The client deletes this cookie.
 const NEW_LOGIN_COOKIE: &str = "warren-new-login";
 /// Deletes the web client's cache and its unsent messages.
@@ -68,7 +70,7 @@ pub(super) async fn start(
     Ok(response)
 }
 
-/// Sets the cookie of a new session, and sends the browser to the web client.
+/// Sets the cookie of a new session, and sends the browser to the web client, or to the file that it has asked for.
 pub(super) async fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
     // The new cookie replaces that of the previous login, which may have been another person's.
     if let Some(previous) = site.public_url()?.cookie(headers, COOKIE) {
@@ -77,7 +79,8 @@ pub(super) async fn enter(site: &Website, token: &Token, headers: &HeaderMap) ->
     // The store decides when the session ends. The cookie must outlast any extension.
     let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().max_session_lifetime());
     let link = requested_link(headers).unwrap_or_default();
-    let response = with_cookie(redirect(&format!("/chat{link}")), &cookie);
+    let page = if link.starts_with(files::PATH) { "" } else { "/chat" };
+    let response = with_cookie(redirect(&format!("{page}{link}")), &cookie);
     let mut marker = Cookie::build((NEW_LOGIN_COOKIE, "1")).path("/").build();
     marker.set_max_age(cookie.max_age());
     let response = with_cookie(response, &marker);
@@ -87,11 +90,18 @@ pub(super) async fn enter(site: &Website, token: &Token, headers: &HeaderMap) ->
     Ok(with_cookie(response, &Cookie::build(LINK_COOKIE).path("/").removal().build()))
 }
 
+/// Sends a browser to the login page, and from there to the file at `path`.
+pub(super) fn log_in_for_file(path: &str) -> Response {
+    let link = Cookie::build((LINK_COOKIE, utf8_percent_encode(path, NON_ALPHANUMERIC).to_string()));
+    with_cookie(redirect("/"), &link.path("/").max_age(LINK_LIFETIME).same_site(SameSite::Lax).build())
+}
+
 fn requested_link(headers: &HeaderMap) -> Option<String> {
     let mut cookies = Cookie::split_parse(headers.get(header::COOKIE)?.to_str().ok()?).flatten();
     let cookie = cookies.find(|cookie| cookie.name() == LINK_COOKIE)?;
     let link = percent_decode_str(cookie.value()).decode_utf8_lossy().into_owned();
-    (link.starts_with('#') && link.bytes().all(|byte| byte.is_ascii_graphic())).then_some(link)
+    let is_local = link.starts_with('#') || link.starts_with(files::PATH);
+    (is_local && link.bytes().all(|byte| byte.is_ascii_graphic())).then_some(link)
 }
 
 /// Ends the session of a request on all nodes, clears the web client's cache, and sends the browser to the start page.

@@ -94,6 +94,11 @@ pub(super) fn fetch_file(id: FileId) -> RoomCall<Impact> {
     change(RoomCommand::FetchFile(id))
 }
 
+pub(super) fn may_read(user: &BareJid) -> RoomCall<bool> {
+    let decode = |response| if let Response::MayRead(may_read) = response { Some(may_read) } else { None };
+    Call { command: RoomCommand::MayRead(user.clone()), decode }
+}
+
 pub(super) fn audit(domain: &str) -> RoomCall<Impact> {
     change(RoomCommand::Audit(domain.to_owned()))
 }

@@ -117,6 +117,11 @@ pub(crate) async fn fetch_file(context: &Arc<Context>, room: &BareJid, id: FileI
     in_room(context, room, calls::fetch_file(id)).await.map(drop)
 }
 
+/// Asks a room whether a direct user may read it.
+pub(crate) async fn may_read(context: &Arc<Context>, room: &BareJid, user: &BareJid) -> Result<bool, Error> {
+    in_room(context, room, calls::may_read(user)).await
+}
+
 /// Has a room start to audit its archive against the site `domain`.
 pub(crate) async fn audit(context: &Arc<Context>, room: &BareJid, domain: &str) -> Result<(), Error> {
     in_room(context, room, calls::audit(domain)).await.map(drop)

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use warren_testkit::direct::files::{download, noise};
+use warren_testkit::direct::files::noise;
 use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::access::marked;
@@ -78,18 +78,19 @@ async fn file_without_its_data_is_fetched_again() -> Result<()> {
         let mut client = site.enter(&site.room("ops")).await?;
         let url = client.upload("chart.bin", &content).await?;
         client.post_file(&site.room("ops"), &url).await?;
-        let path = &url[url.find("/files/").unwrap()..];
         for reader in [&*hub, &*ship] {
-            retry(async || download(&reader.url(path), Duration::from_secs(5)).await).await;
+            let browser = reader.web_login("alice").await?;
+            retry(async || browser.download(&url, Duration::from_secs(5)).await).await;
         }
-        urls.push(ship.url(path));
+        urls.push(url);
     }
+    let browser = ship.web_login("alice").await?;
     for command in ["recover --wait", "peer check hub"] {
         damage(ship, "DELETE FROM file_chunk").await?;
         ship.wait_for("peers", "Connected").await;
         ship.ok(command).await;
         for url in &urls {
-            assert!(retry(async || download(url, Duration::from_secs(5)).await).await == content, "{command}");
+            assert!(retry(async || browser.download(url, Duration::from_secs(5)).await).await == content, "{command}");
         }
     }
     Ok(())

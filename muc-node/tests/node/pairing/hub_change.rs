@@ -1,7 +1,6 @@
 //! Rooms and conversations of paired sites after a site was replaced.
 
 use anyhow::Result;
-use warren_testkit::direct::files::download;
 use warren_testkit::site::{Fleet, HUB};
 
 use super::survival::{COPY, ROOM, conversation_with, share, write};
@@ -109,10 +108,9 @@ async fn recover_ended_conversation<const SITES: usize>(fleet: &mut Fleet<SITES>
     let partner = format!("alice@{}", fleet.sites[other].domain);
     let mut author = write(&fleet.sites[1], &partner, "Question").await?;
     let url = author.upload("plan.txt", b"plan").await?;
-    let path = &url[url.find("/files/").unwrap()..];
     let _file = write(&fleet.sites[1], &partner, &url).await?;
     let _answer = write(&fleet.sites[other], "alice@ship.lit", "Answer").await?;
-    download(&fleet.sites[other].url(path), TIMEOUT).await?;
+    fleet.sites[other].web_login("alice").await?.download(&url, TIMEOUT).await?;
     conversation_with(&fleet.sites[1], "Answer").await;
     let rooms = fleet.sites[1].ok("rooms").await;
     let localpart = rooms[rooms.find("dm~").unwrap()..].split('@').next().unwrap();
@@ -126,7 +124,7 @@ async fn recover_ended_conversation<const SITES: usize>(fleet: &mut Fleet<SITES>
     ship.wait_for_finding("status", "completed").await;
     assert!(conversation_with(ship, "Answer").await.contains("Question"));
     assert!(!conversation_with(&fleet.sites[other], "Early").await.contains("Question"));
-    assert_eq!(download(&ship.url(path), TIMEOUT).await?, b"plan");
+    assert_eq!(ship.web_login("alice").await?.download(&url, TIMEOUT).await?, b"plan");
     Ok(localpart.to_owned())
 }
 

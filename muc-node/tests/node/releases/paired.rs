@@ -9,7 +9,8 @@ use data_encoding::HEXLOWER;
 use serde_json::{Map, Value, json};
 use sha2::{Digest, Sha256};
 use warren_test_postgres::Server;
-use warren_testkit::direct::files;
+use warren_testkit::direct::files::{self, WebLogin};
+use warren_testkit::direct::read_archive;
 use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::fixture::{load_dump, root};
@@ -76,10 +77,12 @@ impl PairedFixture {
         self.check_owed_messages().await?;
         self.check_invitation().await?;
         for site in &self.fleet.sites {
+            let browser = self.browser(site).await?;
             for file in object(&self.expected["files"]).values() {
-                check_versions(site, file).await?;
+                check_versions(&browser, file).await.context(site.name())?;
             }
-            let status = files::get(&site.url(text(&self.expected["retracted file"]))).await?.status;
+            self.check_signed_links(site).await?;
+            let status = browser.request("GET", text(&self.expected["retracted file"])).await?.status;
             ensure!(status == 404, "{}: the retracted file has the status {status}", site.name());
         }
         check_logs(&self.fleet.sites, &self.expected["log"]).await.context("after the outage")?;
@@ -149,15 +152,40 @@ impl PairedFixture {
         Ok(())
     }
 
+    /// The first user of each site may read all recorded files.
+    async fn browser(&self, site: &Site) -> Result<WebLogin> {
+        site.web_login(self.users(site).next().context("the site has no user")?.0).await
+    }
+
+    /// The recorded URLs no longer open without a login, and the archives have ones that do.
+    async fn check_signed_links(&self, site: &Site) -> Result<()> {
+        let (name, recorded) = self.users(site).next().context("the site has no user")?;
+        let mut client = site.login(name).await?;
+        let mut bodies = Vec::new();
+        for room in object(&recorded["archives"]).keys() {
+            let archive = read_archive(&mut client, &site.room(room), None, &mut Vec::new()).await?;
+            bodies.extend(archive.into_iter().map(|(_, body)| body));
+        }
+        for file in object(&self.expected["files"]).values() {
+            let path = text(&file["path"]);
+            ensure!(site.request("GET", path, &[], &[]).await?.status == 403, "{path} needs no login");
+            let url = bodies.iter().find(|body| files::unsigned_path(body) == path).context(path.to_owned())?;
+            let content = files::download(url, LONG_TIMEOUT).await?;
+            ensure!(HEXLOWER.encode(&Sha256::digest(content)) == text(&file["versions"]["original"]), "{url} differs");
+        }
+        Ok(())
+    }
+
     async fn check_files_during_the_outage(&self) -> Result<()> {
         for site in &self.fleet.sites {
+            let browser = self.browser(site).await?;
             for (name, file) in object(&self.expected["files"]) {
-                let response = files::get(&site.url(&format!("{}?status", text(&file["path"])))).await?;
+                let response = browser.request("GET", &format!("{}?status", text(&file["path"]))).await?;
                 let state =
                     if response.status == 200 { response.json()?["state"].clone() } else { json!(response.status) };
                 assert_eq!(state, file["state"][site.name()], "{name} on {}", site.name());
                 if state == "complete" {
-                    check_versions(site, file).await?;
+                    check_versions(&browser, file).await.context(site.name())?;
                 }
             }
         }
@@ -220,12 +248,12 @@ pub async fn check_logs(sites: &[Site], logs: &Value) -> Result<()> {
 }
 
 /// Waits until the site serves each version of a file, and compares its hash.
-async fn check_versions(site: &Site, file: &Value) -> Result<()> {
+async fn check_versions(browser: &WebLogin, file: &Value) -> Result<()> {
     for (version, hash) in object(&file["versions"]) {
         let query = if version == "original" { String::new() } else { format!("?variant={version}") };
-        let url = site.url(&format!("{}{query}", text(&file["path"])));
-        let content = files::download(&url, LONG_TIMEOUT).await?;
-        ensure!(HEXLOWER.encode(&Sha256::digest(content)) == text(hash), "{} serves other data at {url}", site.name());
+        let url = format!("{}{query}", text(&file["path"]));
+        let content = browser.download(&url, LONG_TIMEOUT).await?;
+        ensure!(HEXLOWER.encode(&Sha256::digest(content)) == text(hash), "other data is at {url}");
     }
     Ok(())
 }

@@ -9,9 +9,10 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 use warren_test_postgres::Server;
-use warren_testkit::direct::files;
+use warren_testkit::direct::{files, read_archive};
 use warren_testkit::node::binary;
 use warren_testkit::site::{Fleet, HUB, Site};
+use warren_xmpp::ns;
 
 const PROBLEM: &str = "ClockJumped";
 
@@ -119,6 +120,44 @@ async fn clock_that_is_two_years_ahead_deletes_nothing_even_after_a_restart() ->
     for url in [posted, unposted] {
         ensure!(files::get(&url).await?.status == 200, "{url} was deleted");
     }
+    Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn link_to_a_file_expires_and_the_room_gives_its_readers_a_fresh_one() -> Result<()> {
+    let mut site = site_with("ops").await;
+    let clock = Clock::attach(&mut site, 0).await?;
+    site.start().await;
+    site.ok("account add hanna").await;
+    let room = site.room("ops");
+    let mut hanna = site.login("hanna").await?;
+    hanna.join(&room, "Hanna").await?;
+    let posted = hanna.upload("chart.txt", b"a chart").await?;
+    hanna.post_file(&room, &posted).await?;
+    hanna.expect_body(&posted).await?;
+    hanna.close().await?;
+
+    for (days, is_same, status) in [(12, true, 200), (30, false, 200), (300, false, 403)] {
+        clock.shift(days).await?;
+        for query in ["", "?status"] {
+            assert_eq!(
+                files::request("GET", &format!("{posted}{query}"), &[], &[]).await?.status,
+                status,
+                "day {days}"
+            );
+        }
+        let mut hanna = site.login("hanna").await?;
+        let archive = read_archive(&mut hanna, &room, None, &mut Vec::new()).await?;
+        let (_, fresh) = archive.iter().find(|(_, body)| body.ends_with("/chart.txt")).context("no file")?;
+        assert_eq!(*fresh == posted, is_same, "day {days}");
+        assert_eq!(files::request("GET", fresh, &[], &[]).await?.text(), "a chart");
+
+        hanna.send(&format!("<presence to='{room}/Hanna'><x xmlns='{}'/></presence>", ns::MUC)).await?;
+        let history = hanna.expect_body(fresh).await?;
+        assert_eq!(history.get_child("x", ns::OOB).and_then(|x| x.children().next()).context("no URL")?.text(), *fresh);
+        hanna.close().await?;
+    }
+    assert_eq!(files::get(&posted).await?.header("location"), files::unsigned_path(&posted));
     Ok(())
 }
 

@@ -1,5 +1,6 @@
 //! Uploads (XEP-0363) and downloads.
 
+mod access;
 mod bad_input;
 mod pictures;
 mod progress;

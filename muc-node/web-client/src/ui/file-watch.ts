@@ -1,17 +1,19 @@
 // Follows the transfer of a file that is on the screen.
 import { useEffect, useRef, useState } from "preact/hooks";
 import { FileWatch, MIN_POLL_INTERVAL_MS } from "../state/files";
+import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { formatSize } from "../text/format";
 import type { Attachment } from "../xmpp/files";
 import { useShell } from "./hooks";
 
 /** A file causes requests only while it is on the screen. */
-export function useWatch(file: Attachment) {
+export function useWatch(room: Room, file: Attachment) {
   const { client } = useShell();
   const ref = useRef<HTMLDivElement>(null);
   const [watch] = useState(() => new FileWatch(client, file));
-  const isActive = client.connected && !watch.isFinal;
+  // A room with a password serves its files only after the join.
+  const isActive = client.connected && room.state === "ready" && !watch.isFinal;
   useEffect(() => {
     if (!isActive || !ref.current) return;
     let isVisible = false;

@@ -91,7 +91,7 @@ function Picture({ watch, name, tabIndex, onOpen }: PictureProps) {
 export function FileCard({ room, file, tabIndex }: { room: Room; file: Attachment; tabIndex: number }) {
   const { client, showDialog } = useShell();
   const { error, run } = useAction();
-  const { ref, watch } = useWatch(file);
+  const { ref, watch } = useWatch(room, file);
   const { status, path, isPicture } = watch;
   // The author can alter the name in the link, but a download has the name in the manifest.
   const name = displayName(status?.name || file.name);

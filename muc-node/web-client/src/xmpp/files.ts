@@ -6,12 +6,12 @@ import { attr, type Element, xml } from "./stanza";
 const MAX_FILES_PER_MESSAGE = 16;
 const MAX_NAME_CHARACTERS = 255;
 const FILE_ID = /^[0-9a-f]{40}$/;
-const FILE_LINK = /https?:\/\/[^\s/]+\/files\/([0-9a-f]{40})\/[\w.~%-]*/g;
+const FILE_LINK = /https?:\/\/[^\s/]+\/files\/([0-9a-f]{40})\/(?:[0-9a-f]{28}\/)?[\w.~%-]*/g;
 
 export interface Attachment {
   id: string;
   name: string;
-  /** Only for the body of a message. Requests use `pathOf`, so they never leave this site. */
+  /** Only for the body of a message. Requests use `pathOf`, so they carry the login and never leave this site. */
   url: string;
 }
 

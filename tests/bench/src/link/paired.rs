@@ -6,10 +6,11 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
+use tokio::sync::OnceCell;
 use tokio::time::sleep;
 use warren_test_netns::{Host, Lan, Shape, ShapedLink};
 use warren_testkit::direct::PASSWORD;
-use warren_testkit::direct::files::Response;
+use warren_testkit::direct::files::{Response, WebLogin, unsigned_path};
 use warren_testkit::real::ntfy::{Ntfy, Subscriber};
 use warren_testkit::site::{SERVICE_FILE, Site};
 
@@ -52,6 +53,7 @@ pub struct Pair {
     /// The start of `peer join`.
     pub joined_at: Instant,
     ntfy: Option<Ntfy>,
+    browsers: [OnceCell<WebLogin>; 2],
 }
 
 impl Pair {
@@ -85,7 +87,7 @@ impl Pair {
         let code = hub.ok(&format!("peer invite {} --all-rooms {}", ship.domain, flags.join(" "))).await;
         let joined_at = Instant::now();
         ship.ok(&format!("peer join {code}")).await;
-        Ok(Self { sites: [hub, ship], link, joined_at, ntfy })
+        Ok(Self { sites: [hub, ship], link, joined_at, ntfy, browsers: Default::default() })
     }
 
     pub fn host(&self, site: usize) -> &Host {
@@ -115,6 +117,12 @@ impl Pair {
         let response = self.sites[site].request(method, path, &headers, form.as_bytes()).await?;
         ensure!(response.status < 400, "{method} {path} failed: {}", response.text());
         Ok(response)
+    }
+
+    /// Requests a file as the site's first user.
+    async fn request_path(&self, site: usize, method: &str, path: &str) -> Result<Response> {
+        let log_in = async || self.sites[site].web_login(&account(site, 0)).await;
+        self.request(site, method, path, self.browsers[site].get_or_try_init(log_in).await?.cookie(), "").await
     }
 
     /// Turns ntfy on at a user's account page, and subscribes to the topic that it shows.
@@ -178,8 +186,7 @@ impl Pair {
         let mut client = self.sites[site].login(&account(site, 0)).await?;
         let url = self.sites[site].upload(&mut client, name, content).await?;
         let id = user.post(&format!("<body>{url}</body><x xmlns='jabber:x:oob'><url>{url}</url></x>")).await?;
-        let path = url.strip_prefix(&self.sites[site].url("")).context("the file is on another host")?;
-        Ok((id, path.to_owned()))
+        Ok((id, unsigned_path(&url)))
     }
 
     /// Posts a file on the site `from`, and has the other site's user request its original. Returns the file's path.
@@ -191,12 +198,12 @@ impl Pair {
     }
 
     pub async fn request_original(&self, site: usize, path: &str) -> Result<()> {
-        self.request(site, "POST", path, "", "").await.map(drop)
+        self.request_path(site, "POST", path).await.map(drop)
     }
 
     /// Returns how much of a file's original the site has.
     pub async fn received_bytes(&self, site: usize, path: &str) -> Result<u64> {
-        let status = self.request(site, "GET", &format!("{path}?status"), "", "").await?.json()?;
+        let status = self.request_path(site, "GET", &format!("{path}?status")).await?.json()?;
         Ok(status["variants"]["original"]["received"].as_u64().unwrap_or(0))
     }
 
@@ -209,7 +216,7 @@ impl Pair {
             ensure!(start.elapsed() < TIMEOUT, "only {received} of {} bytes have arrived", content.len());
             sleep(Duration::from_millis(500)).await;
         }
-        ensure!(self.request(site, "GET", path, "", "").await?.body == content, "the copy of {path} differs");
+        ensure!(self.request_path(site, "GET", path).await?.body == content, "the copy of {path} differs");
         Ok(())
     }
 

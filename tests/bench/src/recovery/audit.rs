@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use warren_testkit::site::Site;
 
 use super::chat::{Chat, file_content};
-use super::fleet::{Fleet, ROOMS};
+use super::fleet::{ACCOUNT, Fleet, ROOMS};
 use crate::fleet::user::stored_numbers;
 use crate::{Bound, Limit};
 
@@ -93,11 +93,12 @@ async fn message_faults(fleet: &Fleet, chat: &Chat, room: usize, index: usize) -
 
 /// Describes each file that the site does not serve with its original content.
 pub async fn missing_files(fleet: &Fleet, chat: &Chat, site: &Site) -> Result<Vec<String>> {
+    let browser = site.web_login(ACCOUNT).await?;
     let mut faults = Vec::new();
     for (number, message) in chat.messages.iter().enumerate() {
         let Some(url) = &message.file_url else { continue };
         // A browser's request does not make the site fetch the file.
-        let response = site.request("GET", url, &[("Accept", "text/html")], &[]).await?;
+        let response = browser.request("GET", url).await?;
         if response.body != file_content(number) {
             let message = chat.describe(fleet, number);
             faults.push(format!("{} lacks the file of {message} (status {})", site.name(), response.status));

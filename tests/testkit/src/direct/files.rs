@@ -118,14 +118,59 @@ pub async fn get(url: &str) -> Result<Response> {
 
 /// Polls a URL until it serves its file.
 pub async fn download(url: &str, limit: Duration) -> Result<Vec<u8>> {
+    poll(url, &[], limit).await
+}
+
+async fn poll(url: &str, headers: &[(&str, &str)], limit: Duration) -> Result<Vec<u8>> {
     let deadline = Instant::now() + limit;
     loop {
-        let response = get(url).await?;
+        let response = request("GET", url, &[headers, &[("Accept", "text/html")]].concat(), &[]).await?;
         if response.status == 200 {
             return Ok(response.body);
         }
         ensure!(Instant::now() < deadline, "{url} still has the status {}: {}", response.status, response.text());
         sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// The path at which the web client requests the file at `url`, on any site. It keeps the query, and has no signature.
+pub fn unsigned_path(url: &str) -> String {
+    let rest = url.split_once("/files/").map_or(url, |(_, rest)| rest);
+    format!("/files/{}/{}", rest.split('/').next().unwrap_or_default(), rest.rsplit('/').next().unwrap_or_default())
+}
+
+/// A browser that is logged in, and requests files as the web client does.
+pub struct WebLogin {
+    addr: SocketAddr,
+    origin: String,
+    cookie: String,
+}
+
+impl WebLogin {
+    /// Logs in at the listener at `addr`, whose public URL is `origin`.
+    pub async fn start(addr: SocketAddr, origin: &str, name: &str, password: &str) -> Result<Self> {
+        let headers = [("Origin", origin), ("Content-Type", "application/x-www-form-urlencoded")];
+        let form = format!("username={name}&password={password}");
+        let response = request_at(addr, "POST", &format!("{origin}/login"), &headers, form.as_bytes()).await?;
+        ensure!(response.status == 303, "{name} cannot log in at {origin}: {}", response.text());
+        let cookie = response.header("set-cookie").split(';').next().unwrap_or_default().to_owned();
+        Ok(Self { addr, origin: origin.to_owned(), cookie })
+    }
+
+    /// The value of the header `Cookie`.
+    pub fn cookie(&self) -> &str {
+        &self.cookie
+    }
+
+    /// Requests this site's copy of the file at `url`, which may be another site's. It does not wait for the file.
+    pub async fn request(&self, method: &str, url: &str) -> Result<Response> {
+        let headers = [("Origin", &*self.origin), ("Cookie", &self.cookie), ("Accept", "text/html")];
+        request_at(self.addr, method, &format!("{}{}", self.origin, unsigned_path(url)), &headers, &[]).await
+    }
+
+    /// Polls until this site serves its copy of the file at `url`.
+    pub async fn download(&self, url: &str, limit: Duration) -> Result<Vec<u8>> {
+        poll(&format!("{}{}", self.origin, unsigned_path(url)), &[("Cookie", &self.cookie)], limit).await
     }
 }
 

@@ -3,7 +3,7 @@
 use anyhow::{Result, ensure};
 
 use super::Site;
-use crate::direct::files::{Response, request_at};
+use crate::direct::files::{Response, WebLogin, request_at};
 use crate::direct::{Connector, DirectClient};
 
 impl Site {
@@ -26,9 +26,12 @@ impl Site {
         client
     }
 
-    /// Sends an HTTP request to this site. `target` is a path, or the URL of a file on any site.
-    pub async fn request(&self, method: &str, target: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Response> {
-        let path = target.find("/files/").map_or(target, |start| &target[start..]);
+    pub async fn web_login(&self, name: &str) -> Result<WebLogin> {
+        WebLogin::start(self.addr(&self.ports.http), &self.url(""), name, &self.password).await
+    }
+
+    /// Sends an HTTP request to this site.
+    pub async fn request(&self, method: &str, path: &str, headers: &[(&str, &str)], body: &[u8]) -> Result<Response> {
         request_at(self.addr(&self.ports.http), method, &self.url(path), headers, body).await
     }
 

@@ -175,7 +175,7 @@ pub(super) fn item(account: &AccountRow, room: &BareJid, membership: &Membership
     }
 }
 
-pub(super) fn membership(
+pub(crate) fn membership(
     db: &mut Snapshot<'_>,
     user: &BareJid,
     room: &BareJid,

@@ -7,12 +7,13 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
+use super::FileSignature;
 use crate::Secret;
 
 const RANDOM_BYTES: usize = 16;
 const TAG_BYTES: usize = 4;
 
-/// Identifies a file on all sites. Knowing the id is enough to download the file.
+/// Identifies a file on all sites.
 ///
 /// It consists of 128 random bits and a tag, by which a room recognises the uploader without reading the store. The
 /// tag is keyed, because an occupant of a semi-anonymous room could otherwise test guesses of the uploader's address.
@@ -113,7 +114,7 @@ macro_rules! hexadecimal {
     )+};
 }
 
-hexadecimal!(FileId, FileHash);
+hexadecimal!(FileId, FileHash, FileSignature);
 
 #[cfg(test)]
 mod tests {

@@ -63,6 +63,7 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
         | RoomCommand::Unban(_)
         | RoomCommand::Erase(_)
         | RoomCommand::FetchFile(_)
+        | RoomCommand::MayRead(_)
         | RoomCommand::Audit(_)
         | RoomCommand::AddWebhook(..)
         | RoomCommand::RevokeWebhook(_)

@@ -1,8 +1,8 @@
-//! Finds the URLs of files in a message, and points them to another site.
+//! Finds the URLs of files in a message, and rewrites them.
 
 use std::ops::Range;
 
-use warren_model::files::FileId;
+use warren_model::files::{FileId, FileSignature};
 use warren_xmpp::{Content, escape_attr, ns};
 
 use crate::feature::notify::percent_decode;
@@ -12,13 +12,13 @@ pub(super) const PATH: &str = "/files/";
 const MAX_BASE_BYTES: usize = 300;
 const MAX_NAME_BYTES: usize = 1024;
 
-/// A URL of the form `BASE/files/ID/NAME`. It has no character that XML escapes, so it is the same in a body's text and
-/// in serialised XML.
+/// A URL of the form `BASE/files/ID/NAME` or `BASE/files/ID/SIGNATURE/NAME`. It has no character that XML escapes, so it
+/// is the same in a body's text and in serialised XML.
 pub(super) struct Link<'a> {
     pub id: FileId,
+    pub signature: Option<FileSignature>,
     /// The byte range in the searched text.
     pub range: Range<usize>,
-    base: &'a str,
     /// Percent-encoded.
     name: &'a str,
 }
@@ -33,14 +33,29 @@ impl<'a> Link<'a> {
         let (start, _) = before
             .take_while(|(at, c)| is_base(*c) && path - at <= MAX_BASE_BYTES)
             .find(|(at, _)| ["https://", "http://"].iter().any(|scheme| text[*at..path].starts_with(scheme)))?;
+        let signed = rest.split_once('/').and_then(|(signature, rest)| Some((FileSignature::parse(signature)?, rest)));
+        let (signature, rest) = signed.map_or((None, rest), |(signature, rest)| (Some(signature), rest));
         let is_name = |byte: &u8| byte.is_ascii_alphanumeric() || b"-._~%".contains(byte);
         let name = rest[..rest.bytes().take(MAX_NAME_BYTES).take_while(is_name).count()].trim_end_matches('.');
         let end = text.len() - rest.len() + name.len();
-        Some(Self { id: parsed, range: start..end, base: &text[start..path], name })
+        Some(Self { id: parsed, signature, range: start..end, name })
+    }
+
+    /// The byte range of everything before the name.
+    fn prefix(&self) -> Range<usize> {
+        self.range.start..self.range.end - self.name.len()
+    }
+
+    /// A replacement for everything before the name.
+    pub(super) fn prefix_at(&self, base: &str, signature: Option<FileSignature>) -> String {
+        match signature {
+            Some(signature) => format!("{base}{PATH}{}/{signature}/", self.id),
+            None => format!("{base}{PATH}{}/", self.id),
+        }
     }
 
     pub(super) fn url_at(&self, base: &str) -> String {
-        format!("{base}{PATH}{}/{}", self.id, self.name)
+        self.prefix_at(base, self.signature) + self.name
     }
 
     pub(super) fn file_name(&self) -> String {
@@ -63,11 +78,10 @@ pub(super) fn in_content(content: &Content) -> impl Iterator<Item = Link<'_>> {
     in_text(str::from_utf8(content.bytes()).unwrap_or_default())
 }
 
-/// Gives the chosen files' links the base URL `base`, and moves the offsets into the body (XEP-0372, XEP-0428).
-pub(super) fn rebase(content: &Content, base: &str, is_chosen: impl Fn(FileId) -> bool) -> Content {
+/// Gives each link its `new_prefix`, if it has one, and moves the offsets into the body (XEP-0372, XEP-0428).
+pub(super) fn rewrite(content: &Content, new_prefix: impl Fn(&Link<'_>) -> Option<String>) -> Content {
     let body = content.find("body", ns::CLIENT).map(|body| body.text()).unwrap_or_default();
-    let offsets = Offsets::new(&body, base, &is_chosen);
-    let base = escape_attr(base);
+    let offsets = Offsets::new(&body, &new_prefix);
     let mut result = String::with_capacity(content.bytes().len());
     for child in content.iter() {
         let xml = str::from_utf8(child.bytes).unwrap_or_default();
@@ -75,9 +89,11 @@ pub(super) fn rebase(content: &Content, base: &str, is_chosen: impl Fn(FileId) -
         let may_rewrite = !xml.split(['<', '>']).skip(1).step_by(2).any(|tag| tag.contains(" xmlns:"));
         let mut rewritten = String::with_capacity(xml.len());
         let mut done = 0;
-        for link in in_text(xml).filter(|link| may_rewrite && is_chosen(link.id)) {
-            rewritten.extend([&xml[done..link.range.start], &base]);
-            done = link.range.start + link.base.len();
+        for link in in_text(xml) {
+            if may_rewrite && let Some(prefix) = new_prefix(&link) {
+                rewritten.extend([&xml[done..link.range.start], &escape_attr(&prefix)]);
+                done = link.prefix().end;
+            }
         }
         rewritten.push_str(&xml[done..]);
         // A reference with an anchor points into another message.
@@ -94,26 +110,27 @@ pub(super) fn rebase(content: &Content, base: &str, is_chosen: impl Fn(FileId) -
 /// Maps offsets into the original body to offsets into the rewritten one. Both count code points (XEP-0426).
 #[derive(Default)]
 pub(crate) struct Offsets {
-    /// The old and the new range of each replaced base, in order.
-    bases: Vec<(Range<usize>, Range<usize>)>,
+    /// The old and the new range of each replaced prefix, in order.
+    prefixes: Vec<(Range<usize>, Range<usize>)>,
 }
 
 impl Offsets {
-    pub(super) fn new(body: &str, base: &str, is_chosen: impl Fn(FileId) -> bool) -> Self {
-        let mut bases: Vec<(Range<usize>, Range<usize>)> = Vec::new();
+    pub(super) fn new(body: &str, new_prefix: impl Fn(&Link<'_>) -> Option<String>) -> Self {
+        let mut prefixes: Vec<(Range<usize>, Range<usize>)> = Vec::new();
         let mut done = 0;
-        for link in in_text(body).filter(|link| is_chosen(link.id)) {
+        for link in in_text(body) {
+            let Some(prefix) = new_prefix(&link) else { continue };
             let gap = body[done..link.range.start].chars().count();
-            let (old, new) = bases.last().map_or((gap, gap), |(old, new)| (old.end + gap, new.end + gap));
-            bases.push((old..old + link.base.chars().count(), new..new + base.chars().count()));
-            done = link.range.start + link.base.len();
+            let (old, new) = prefixes.last().map_or((gap, gap), |(old, new)| (old.end + gap, new.end + gap));
+            prefixes.push((old..old + body[link.prefix()].chars().count(), new..new + prefix.chars().count()));
+            done = link.prefix().end;
         }
-        Self { bases }
+        Self { prefixes }
     }
 
-    /// An offset inside a base moves to the end of the new base.
+    /// An offset inside a prefix moves to the end of the new prefix.
     pub(crate) fn map(&self, offset: usize) -> usize {
-        let preceding = &self.bases[..self.bases.partition_point(|(old, _)| old.start < offset)];
+        let preceding = &self.prefixes[..self.prefixes.partition_point(|(old, _)| old.start < offset)];
         preceding.last().map_or(offset, |(old, new)| new.end.saturating_add(offset.saturating_sub(old.end)))
     }
 

@@ -1,12 +1,12 @@
 //! Executes the commands of the service's administrator. They have the same effects as the XEP-0045 requests of a room
 //! owner, but they name no actor to the occupants and require no affiliation.
 
-use jid::BareJid;
+use jid::{BareJid, Jid};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Ban, Role};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
-use super::{create, delivery, erase, role, service, webhook};
+use super::{archive, create, delivery, erase, role, service, webhook};
 use crate::command::{Error, Impact, OccupantSummary, Response, RoomCommand};
 use crate::room::Room;
 use crate::state::{Nick, Occupant, RoomInfo, RoomView, entry_bytes};
@@ -32,6 +32,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
             Response::Done(Impact::on_room(room.occupants.any_local(), 0))
         }
         RoomCommand::FetchFile(id) => Response::Done(room.federation().files().fetch_file(*id)?),
+        RoomCommand::MayRead(user) => Response::MayRead(may_read(room, user)),
         RoomCommand::Audit(domain) => Response::Done(room.federation().repair().audit_now(domain)),
         RoomCommand::Erase(step) => erase::run(room, step)?,
         RoomCommand::AddWebhook(name, webhook) => Response::Done(webhook::add(room, name, webhook)?),
@@ -42,6 +43,17 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
         create::destroy_if_abandoned(room);
     }
     Ok(response)
+}
+
+/// Applies the rule for the archive. A session in the room has passed the checks that only a join can, such as the password.
+fn may_read(room: &Room, user: &BareJid) -> bool {
+    match room.occupants.local_clients_of(user).next() {
+        Some(session) => archive::may_read(room.view(), session).is_ok(),
+        None => {
+            !room.topology().is_banned_remotely(user, room.outbox.now())
+                && archive::may_read(room.view(), &Jid::from(user.clone())).is_ok()
+        }
+    }
 }
 
 fn list_occupants(view: RoomView<'_>) -> Vec<OccupantSummary> {

@@ -73,7 +73,7 @@ impl Notifier {
         if (mentioned.is_empty() && subscribers.is_empty() && !is_for_everyone) || may_be_duplicate(logged, view.now) {
             return;
         }
-        let linked = attachment::with_local_links(view.info.site(), &message.content, &message.files);
+        let linked = attachment::with_local_links(view.info, view.now.wall, &message.content, &message.files);
         let Some(body) = &body::visible(linked.as_ref().unwrap_or(content)) else { return };
 
         let is_absent_reader = |user: &&BareJid| {

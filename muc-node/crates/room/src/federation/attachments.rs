@@ -5,7 +5,7 @@ use std::borrow::Cow;
 use jid::{BareJid, Jid};
 use warren_federation::Site;
 use warren_model::files::{FileChange, FileId};
-use warren_model::{LogKind, Row};
+use warren_model::{LogKind, Row, UnixMs};
 use warren_xmpp::{Content, El};
 
 use crate::attachment;
@@ -39,6 +39,7 @@ impl FileSource {
 /// Returns the content and the `<fmuc/>` of a message for `peer`, which either gets the files or links to them.
 pub(super) fn content_for_peer<'a>(
     topology: Topology<'_>,
+    now: UnixMs,
     peer: &BareJid,
     content: &'a [u8],
     files: &[FileId],
@@ -47,7 +48,7 @@ pub(super) fn content_for_peer<'a>(
     if files.is_empty() || topology.shares_files_with(peer) {
         return (Cow::Borrowed(content), fmuc.children(files.iter().copied().map(attachment::file_element)));
     }
-    let linked = attachment::with_local_links(topology.info.site(), content, files);
+    let linked = attachment::with_local_links(topology.info, now, content, files);
     (linked.map_or(Cow::Borrowed(content), |linked| Cow::Owned(linked.bytes().to_vec())), fmuc)
 }
 

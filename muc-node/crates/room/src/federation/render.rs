@@ -4,7 +4,7 @@ use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_federation::access::Permit;
 use warren_federation::wire::{self, peer_occupant_jid};
-use warren_model::Role;
+use warren_model::{Role, UnixMs};
 use warren_xmpp::{Content, El, MessageType, PresenceType, StanzaWriter, ns};
 
 use super::{Topology, attachments};
@@ -16,6 +16,7 @@ use crate::state::{DecodedRow, Occupants, RoomInfo, RoomView};
 /// Serialises a logged message or subject for the peer that may have it. `message` is the entry's payload.
 pub(super) fn message(
     topology: Topology<'_>,
+    now: UnixMs,
     permit: &Permit<'_, DecodedRow>,
     message: &Message,
     fmuc: El,
@@ -23,7 +24,8 @@ pub(super) fn message(
 ) -> Bytes {
     let info = topology.info;
     let peer = permit.peer();
-    let (content, mut fmuc) = attachments::content_for_peer(topology, peer, &message.content, &message.files, fmuc);
+    let (content, mut fmuc) =
+        attachments::content_for_peer(topology, now, peer, &message.content, &message.files, fmuc);
     if message.mentions.is_some()
         && topology.state.peering(peer).is_some_and(|peering| peering.is_warren() && peering.extensions.mentions)
     {

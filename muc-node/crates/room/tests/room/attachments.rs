@@ -1,7 +1,7 @@
 //! Messages with files in a chain of three sites. The links drop the transfers, so a test decides when a file arrives.
 
 use jid::BareJid;
-use warren_model::files::{Blob, FileChange, FileId, FileQuery, FileRow, FileState, Manifest, Variant};
+use warren_model::files::{Blob, FileChange, FileId, FileQuery, FileRow, FileSignature, FileState, Manifest, Variant};
 use warren_model::{FilesConfig, OutagePolicy, Query, QueryResult, Row, Secret, Seq};
 use warren_room::search::SearchText;
 use warren_room::store_tools::digest;
@@ -22,7 +22,8 @@ fn id(number: u8) -> FileId {
 }
 
 fn url(at: usize) -> String {
-    format!("{}/files/{}/Sea%20chart%20K%C3%B6ln.png", BASES[at], id(0))
+    let signature = FileSignature::for_room(&Secret::default(), id(0), &address(at), None, NOW.wall);
+    format!("{}/files/{}/{signature}/Sea%20chart%20K%C3%B6ln.png", BASES[at], id(0))
 }
 
 fn body(at: usize) -> String {
@@ -138,6 +139,17 @@ fn notification_history_archive_and_replay_link_to_the_local_copy() {
     for path in paths {
         let output = format!("{:?}", path(&mut chain.rooms[SHORE]));
         assert!(output.contains(&url(SHORE)) && !output.contains(BASES[SHIP]), "{output}");
+    }
+}
+
+#[test]
+fn link_without_a_signature_gets_one_and_keeps_its_offsets() {
+    let mut chain = Sites::with_upload(None);
+    let unsigned = format!("{}/files/{}/Sea%20chart%20K%C3%B6ln.png", BASES[SHIP], id(0));
+    chain.post(&format!("<body>{unsigned} @user2</body>"));
+    for at in ALL {
+        let range = format!("begin='{}' end='{}'", url(at).len() + 1, url(at).len() + 7);
+        chain.expect(at, &[&format!("<body>{} @user2</body>", url(at)), &marker(at), &range]);
     }
 }
 

@@ -27,7 +27,7 @@ const MANIFEST_TIMEOUT: Duration = Duration::from_secs(8);
 /// How long a fetch waits for the room to record it. The state does not change if the file fails again at once.
 const FETCH_TIMEOUT: Duration = Duration::from_secs(3);
 const REFRESH_INTERVAL: Duration = Duration::from_secs(5);
-/// The limit for one file. Anyone with its URL can ask, and each attempt uses the link.
+/// The limit for one file. Any of its readers can ask, and each attempt uses the link.
 const FETCH_RATE: Rate = Rate::per_minute(3);
 
 /// The state of the original.

@@ -43,8 +43,9 @@ async fn share_file(from: &Site, to: &Site) -> Result<[String; 2]> {
     Ok([url, link])
 }
 
-async fn check_file(url: &str) -> Result<()> {
-    let response = files::get(url).await?;
+/// The key of the signatures is lost with the store, so this logs in.
+async fn check_file(site: &Site, url: &str) -> Result<()> {
+    let response = site.web_login("alice").await?.request("GET", url).await?;
     ensure!(response.body == files::noise(FILE_BYTES, 1), "{url}: {}", response.status);
     Ok(())
 }
@@ -74,7 +75,7 @@ async fn rebuilt_hub_gets_its_own_users_messages_only_from_a_trusted_ship() -> R
     }
     assert_eq!(archive(hub, "ops").await?, before);
     assert_eq!(archive(ship, "ops").await?, before);
-    check_file(&url).await?;
+    check_file(hub, &url).await?;
     hub.node().wait_for_log("recovery source").await;
     ship.wait_until("status", |status| !status.contains("MessagesMissing")).await;
     assert!(!status.contains("! Recovery"), "{status}");

@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use minidom::Element;
 use serde_json::{Value, json};
 use warren_testkit::direct::DirectClient;
+use warren_testkit::direct::files::unsigned_path;
 
 use super::super::network::descendant;
 
@@ -50,7 +51,7 @@ pub async fn blocklist(client: &mut DirectClient) -> Result<Vec<String>> {
     Ok(items.filter_map(|item| item.attr("jid")).map(str::to_owned).collect())
 }
 
-/// The id and the body of each archived message, with the link to a file reduced to its path.
+/// The id and the body of each archived message, with the link to a file reduced to its path without a signature.
 pub async fn archive(client: &mut DirectClient, room: &str) -> Result<Vec<Value>> {
     let mut messages = Vec::new();
     let mut after = String::new();
@@ -60,7 +61,7 @@ pub async fn archive(client: &mut DirectClient, room: &str) -> Result<Vec<Value>
         let response = request(client, "set", Some(room), &payload).await?;
         for result in client.collect(Duration::ZERO).await?.iter().filter_map(|stanza| descendant(stanza, "result")) {
             let body = descendant(result, "body").map(Element::text);
-            let body = body.as_deref().map(|body| body.find("/files/").map_or(body, |start| &body[start..]));
+            let body = body.map(|body| if body.contains("/files/") { unsigned_path(&body) } else { body });
             messages.push(json!([result.attr("id"), body]));
         }
         if descendant(&response, "fin").context("no <fin/>")?.attr("complete") == Some("true") {

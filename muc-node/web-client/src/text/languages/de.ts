@@ -271,7 +271,7 @@ export default {
     "file-link-only":
       "Damit sie erhalten bleibt, senden Sie sie in einem Raum oder einer Unterhaltung, mit höchstens 16 Dateien pro Nachricht.",
     "file-in-other-room":
-      "Sie wird mit der dortigen Nachricht gelöscht und lässt sich an anderen Standorten vielleicht nicht öffnen.",
+      "Sie wird mit der dortigen Nachricht gelöscht und lässt sich für die Leute hier vielleicht nicht öffnen.",
   },
   edited: "(bearbeitet)",
   spoiler: "Spoiler",

@@ -250,7 +250,7 @@ const texts = {
       "The account does not exist, or a site on the way refuses the conversation. Check the address, and start a new one.",
     "conversation-moved": "This one had already ended on another site.",
     "file-link-only": "To keep it, post it in a room or a conversation, with at most 16 files in a message.",
-    "file-in-other-room": "It will be deleted with the message there, and may not open on other sites.",
+    "file-in-other-room": "It will be deleted with the message there, and may not open for the people here.",
   },
   edited: "(edited)",
   spoiler: "Spoiler",

@@ -267,7 +267,7 @@ export default {
     "conversation-moved": "Esta ya había terminado en otra sede.",
     "file-link-only":
       "Para conservarlo, envíalo en una sala o una conversación, con un máximo de 16 archivos por mensaje.",
-    "file-in-other-room": "Se eliminará con el mensaje de esa sala y puede que no se abra en otras sedes.",
+    "file-in-other-room": "Se eliminará con el mensaje de esa sala y puede que aquí no se pueda abrir.",
   },
   edited: "(editado)",
   spoiler: "Spoiler",

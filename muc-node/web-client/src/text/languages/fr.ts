@@ -269,7 +269,7 @@ export default {
     "file-link-only":
       "Pour le conserver, envoyez-le dans un salon ou une conversation, avec 16 fichiers au plus par message.",
     "file-in-other-room":
-      "Il sera supprimé avec le message d’origine et pourrait ne pas s’ouvrir sur les autres sites.",
+      "Il sera supprimé avec le message d’origine et pourrait ne pas s’ouvrir pour les personnes d’ici.",
   },
   edited: "(modifié)",
   spoiler: "Spoiler",

@@ -11,9 +11,9 @@ import { useShell, useWindowEvent } from "../hooks";
 import { Icon, IconButton } from "../icon";
 import { useModal } from "./dialog";
 
-function Slide({ file, byline }: { file: Attachment; byline: string }) {
+function Slide({ room, file, byline }: { room: Room; file: Attachment; byline: string }) {
   const { client } = useShell();
-  const { ref, watch } = useWatch(file);
+  const { ref, watch } = useWatch(room, file);
   const [zoomed, setZoomed] = useState(false);
   const [loaded, setLoaded] = useState(false);
   const name = displayName(watch.status?.name || file.name);
@@ -70,6 +70,7 @@ export function PictureViewer({ room, first }: { room: Room; first: Attachment }
       {current && (
         <Slide
           key={id}
+          room={room}
           file={current.file}
           byline={`${labelOf(room.authorOf(current.message))} · ${formatDate(current.message.writtenAt ?? current.message.at)}`}
         />

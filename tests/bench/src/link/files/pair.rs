@@ -6,6 +6,7 @@ use anyhow::{Context, Result, ensure};
 use tokio::time::sleep;
 use warren_test_netns::{Lan, Shape, ShapedLink, Traffic};
 use warren_testkit::direct::DirectClient;
+use warren_testkit::direct::files::WebLogin;
 use warren_testkit::peers::Ca;
 use warren_testkit::site::{SERVICE_FILE, Site};
 
@@ -40,6 +41,7 @@ pub struct Posted {
 pub struct Pair {
     sites: [Site; 2],
     users: [DirectClient; 2],
+    ship_browser: WebLogin,
     pub link: ShapedLink,
     messages_sent: usize,
 }
@@ -63,7 +65,8 @@ impl Pair {
             site.join_ca(&ca, CASTS[index].service);
         }
         let users = [start(&mut sites[HUB], HUB).await?, start(&mut sites[SHIP], SHIP).await?];
-        let mut pair = Self { sites, users, link, messages_sent: 0 };
+        let ship_browser = sites[SHIP].web_login(USER).await?;
+        let mut pair = Self { sites, users, ship_browser, link, messages_sent: 0 };
         // The first message is part of the catch-up, and the second one is live.
         for _ in 0..2 {
             pair.chat().await.with_context(|| pair.report())?;
@@ -116,7 +119,7 @@ impl Pair {
         let mut received = 0;
         let mut progress_at = Instant::now();
         loop {
-            let response = self.sites[SHIP].request("GET", &format!("{}?status", file.url), &[], &[]).await?;
+            let response = self.ship_browser.request("GET", &format!("{}?status", file.url)).await?;
             if response.status == 200 {
                 let status = response.json()?;
                 let progress = &status["variants"][variant];
@@ -138,7 +141,7 @@ impl Pair {
     pub async fn download(&mut self, file: &Posted, variant: &str) -> Result<Vec<u8>> {
         self.wait_for(file, variant, u64::MAX).await?;
         let url = if variant == "original" { file.url.clone() } else { format!("{}?variant={variant}", file.url) };
-        let response = self.sites[SHIP].request("GET", &url, &[], &[]).await?;
+        let response = self.ship_browser.request("GET", &url).await?;
         ensure!(response.status == 200, "the download failed: {}", response.text());
         Ok(response.body)
     }

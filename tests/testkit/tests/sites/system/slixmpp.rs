@@ -9,9 +9,9 @@ use tokio::process::Command;
 use tokio::time::timeout;
 use warren_testkit::direct::{self, DirectConfig};
 use warren_testkit::node::Node;
-use warren_testkit::peers::World;
 use warren_testkit::peers::world::{PASSWORD, Site};
 use warren_testkit::peers::xml::body_of;
+use warren_testkit::peers::{Port, World};
 
 /// A script takes a few seconds on an idle machine. The rest is a margin for busy ones.
 const TIMEOUT: Duration = Duration::from_mins(2);
@@ -63,6 +63,33 @@ async fn slixmpp_clients_connect_directly_with_tls_and_scram() -> Result<()> {
     clients.arg(script).arg(args.to_string()).kill_on_drop(true);
     let output = timeout(TIMEOUT, clients.output()).await.context("the slixmpp clients did not finish")??;
     ensure!(output.status.success(), "{}\n{}", String::from_utf8_lossy(&output.stderr), node.child().report());
+    node.stop().await
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn slixmpp_bot_downloads_a_file_from_a_live_message_and_from_the_archive() -> Result<()> {
+    let port = Port::reserve()?;
+    let mut node = DirectConfig::default().uploads(&port, "").start().await?;
+    let mut alice = node.login("alice").await?;
+    alice.join(direct::ROOM, "Alice").await?;
+    let earlier = alice.upload("earlier.txt", b"before the bot's login").await?;
+    alice.post_file(direct::ROOM, &earlier).await?;
+    alice.expect_body(&earlier).await?;
+
+    let args = serde_json::json!({
+        "port": node.addr().port(),
+        "ca": node.ca().path(),
+        "user": format!("hare@{}", direct::DOMAIN),
+        "password": direct::PASSWORD,
+        "room": direct::ROOM,
+    });
+    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("../slixmpp/files.py");
+    let _bot = Command::new("/usr/bin/python3").arg(script).arg(args.to_string()).kill_on_drop(true).spawn()?;
+    alice.expect_body("archive: earlier.txt says before the bot's login").await?;
+    // The link of the web client has no signature until the room adds one.
+    let live = alice.upload("live.txt", b"hello").await?;
+    alice.post_file(direct::ROOM, &format!("http://{}{}", port.addr(), direct::files::unsigned_path(&live))).await?;
+    alice.expect_body("live: live.txt says hello").await?;
     node.stop().await
 }
 

@@ -50,7 +50,7 @@ pub(crate) fn render_forwarded(
     }
     stanza = match &message.retracted {
         Some(tombstone) => stanza.raw(tombstone),
-        None => stanza.raw(&attachment::for_clients(view.info.site(), message)),
+        None => stanza.raw(&attachment::for_clients(view, message)),
     };
     stanza = stanza.child(El::ns("stanza-id", ns::SID).attr("by", view.info.jid().as_str()).attr("id", id));
     stanza = stanza.children(mention::wire::for_clients(view, logged, message, mentions));

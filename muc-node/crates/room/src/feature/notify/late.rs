@@ -116,7 +116,7 @@ fn render(view: RoomView<'_>, mentions: &Mentions) -> Template {
     if let Some(logged) = view.log.history().iter().find(|logged| logged.row.seq == mentions.newest)
         && let Payload::Message(message) = &logged.payload
         && let Some(body) =
-            Content::parse(&attachment::for_clients(view.info.site(), message)).ok().as_ref().and_then(body::visible)
+            Content::parse(&attachment::for_clients(view, message)).ok().as_ref().and_then(body::visible)
     {
         return render_notification(view, logged, message, &format!("{summary} {}: {body}", logged.row.nick), true);
     }

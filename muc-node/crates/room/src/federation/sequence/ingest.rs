@@ -401,7 +401,7 @@ fn normalize_delay(content: &Content) -> Content {
 
 /// Computes a digest that is equal for all copies of a message, whichever route they took. It is FNV-1a over the
 /// stanza's `id` attribute and its child elements, except the delay elements that relaying rooms add and the base
-/// URLs of files, which they replace for some peers.
+/// URLs and signatures of files, which they replace for some peers.
 pub fn digest(id: Option<&str>, content: &Content) -> u64 {
     let neutral = attachment::without_bases(content);
     let parts = neutral

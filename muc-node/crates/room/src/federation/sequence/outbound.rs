@@ -244,7 +244,7 @@ impl SequenceSender<'_> {
         let id = self.room.info.keys().encode(epoch, turn);
         let fmuc = fmuc.children(self.room.offers().require_offer(peer));
         let fmuc = self.sequence(peer, turn, &id, Some(row.sent_at), fmuc).children(extension);
-        let bytes = render::message(self.topology(), permit, message, fmuc, delayed);
+        let bytes = render::message(self.topology(), self.room.outbox.now().wall, permit, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);
     }
 
@@ -263,7 +263,7 @@ impl SequenceSender<'_> {
         let fmuc = self.sequence(peer, self.room.log.head(), &id, None, fmuc);
         let current = permit.as_ref().map(|permit| (permit, &permit.item().payload));
         let bytes = if let Some((permit, Payload::Message(message))) = current {
-            render::message(self.topology(), permit, message, fmuc, true)
+            render::message(self.topology(), self.room.outbox.now().wall, permit, message, fmuc, true)
         } else {
             let none = StanzaWriter::new(MessageType::Groupchat).from(self.room.info.jid().as_str());
             none.el(El::new("subject")).el(fmuc).finish().to(&Jid::from(peer.clone()))

@@ -323,8 +323,9 @@ impl SequenceSender<'_> {
             let content =
                 message.stanza.content.filter(|child| child.ns != ns::FMUC && !child.is("stanza-id", ns::SID));
             let files = message.file_source().files(self.room.info.site(), Some(&message.user), &content, message.kind);
+            let now = self.room.outbox.now().wall;
             let (content, fmuc) =
-                attachments::content_for_peer(self.topology(), primary, content.bytes(), &files, fmuc);
+                attachments::content_for_peer(self.topology(), now, primary, content.bytes(), &files, fmuc);
             let mut writer = StanzaWriter::new(MessageType::Groupchat)
                 .from(self.room.info.occupant_jid(&message.nick))
                 .id(message.stanza.head.id.as_deref())

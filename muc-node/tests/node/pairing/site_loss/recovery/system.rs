@@ -137,8 +137,8 @@ async fn ship_recovers_behind_live_chat_on_a_slow_link_without_removed_messages(
 
     result(ship, "Complete").await?;
     assert_eq!([archive(ship, "ops").await?, archive(ship, "plans").await?], before);
-    check_file(&own_file).await?;
-    check_file(&other_file).await?;
+    check_file(ship, &own_file).await?;
+    check_file(ship, &other_file).await?;
     let export = ship.ok(&format!("export {}", ship.room("ops"))).await;
     assert!(!export.contains("unwanted") && !export.contains("bob@"), "{export}");
     aboard.join(&plans, "Alice").await?;

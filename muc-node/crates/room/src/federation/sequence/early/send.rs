@@ -316,7 +316,7 @@ impl SequenceSender<'_> {
             Priority::Acknowledgement => PeerClass::Reaction,
             Priority::Live => PeerClass::Live,
         };
-        let bytes = render::message(self.topology(), &permit, message, fmuc, is_late);
+        let bytes = render::message(self.topology(), self.room.outbox.now().wall, &permit, message, fmuc, is_late);
         self.room.outbox.send_to_peer_as(peer, class, bytes);
         true
     }
