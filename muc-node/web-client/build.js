@@ -48,6 +48,26 @@ const emojiNames = {
   },
 };
 
+const TEXT_DEFINITION = /(?<=^ {2})\w+(?=:)/gm;
+const textKeys = fs.readFileSync("src/text/languages/en.ts", "utf8").match(TEXT_DEFINITION) ?? [];
+const shortKeys = new Map([...new Set(textKeys)].map((key, index) => [key, `$${index.toString(36)}`]));
+const shorten = (/** @type {string} */ key) => shortKeys.get(key) ?? key;
+
+/**
+ * Shortens the keys of the texts, in the languages and in each `t.key`, which keeps a first visit within its limit.
+ * esbuild's `mangleProps` would also rename the properties of other objects, such as `name` and `send`.
+ * @type {import("esbuild").Plugin}
+ */
+const shortTextKeys = {
+  name: "short-text-keys",
+  setup({ onLoad }) {
+    onLoad({ filter: /\.tsx?$/ }, ({ path: file }) => {
+      const pattern = path.basename(path.dirname(file)) === "languages" ? TEXT_DEFINITION : /(?<=\bt\.)\w+/g;
+      return { contents: fs.readFileSync(file, "utf8").replace(pattern, shorten), loader: "default" };
+    });
+  },
+};
+
 const common = /** @type {const} */ ({
   absWorkingDir: source,
   bundle: true,
@@ -65,14 +85,16 @@ const assets = /** @type {const} */ ({
 });
 const urlOf = (/** @type {{path: string}} */ file) => `${assets.publicPath}/${path.basename(file.path)}`;
 
-const languages = await build({ ...assets, entryPoints: ["src/text/languages/*.ts"] });
+const languages = await build({ ...assets, entryPoints: ["src/text/languages/*.ts"], plugins: [shortTextKeys] });
 /** @type {Record<string, string>} */
 const translationUrls = {};
 /** @type {Record<string, unknown>} */
 const alertTexts = {};
 for (const file of languages.outputFiles) {
   const [language = ""] = path.basename(file.path).split("-");
-  alertTexts[language] = (await import(`data:text/javascript,${encodeURIComponent(file.text)}`)).default.alerts;
+  alertTexts[language] = (await import(`data:text/javascript,${encodeURIComponent(file.text)}`)).default[
+    shorten("alerts")
+  ];
   // English is part of the main script.
   if (language === "en") continue;
   translationUrls[language] = urlOf(file);
@@ -85,7 +107,7 @@ const page = await build({
   entryPoints: ["src/main.tsx", "src/styles/main.css"],
   loader: { ".json": "file" },
   define: { TRANSLATIONS },
-  plugins: [emojiNames],
+  plugins: [emojiNames, shortTextKeys],
   // These equivalents of xmpp.js's dependencies are smaller, which keeps a first visit within its limit.
   alias: { events: "eventemitter3", "ltx/lib": "ltx/src" },
   metafile: true,

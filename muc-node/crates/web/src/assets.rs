@@ -40,6 +40,8 @@ const IMMUTABLE: &str = "public, max-age=31536000, immutable";
 const CLIENT_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; \
      img-src 'self' data: blob:; manifest-src 'self'; worker-src 'self'; form-action 'self'; base-uri 'none'; \
      frame-ancestors 'none'";
+/// For the files that are neither a page nor a worker. A first visit pays for the header with each of them.
+const RESOURCE_POLICY: &str = "default-src 'none'";
 
 pub(super) async fn builtin(
     extract::Path(name): extract::Path<String>,
@@ -60,19 +62,24 @@ pub(super) async fn builtin(
     };
     let etag = format!("W/\"{}\"", BASE64URL_NOPAD.encode(&Sha256::digest(body)[..12]));
     let lifetime = if name.starts_with("icon") { ONE_DAY } else { REVALIDATE };
-    let caching = [(ETAG, etag.as_str()), (CACHE_CONTROL, lifetime), (VARY, "accept-encoding")];
+    let headers = [
+        (ETAG, etag.as_str()),
+        (CACHE_CONTROL, lifetime),
+        (VARY, "accept-encoding"),
+        (CONTENT_SECURITY_POLICY, RESOURCE_POLICY),
+    ];
     let cached = request.get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());
     if cached.is_some_and(|tags| headers::lists(tags, &etag)) {
-        return Ok((StatusCode::NOT_MODIFIED, caching).into_response());
+        return Ok((StatusCode::NOT_MODIFIED, headers).into_response());
     }
     let encodings = request.get(ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut compressed = Vec::new();
     if encodings.split(',').any(|encoding| encoding.trim() == "gzip")
         && GzEncoder::new(body, Compression::default()).read_to_end(&mut compressed).is_ok()
     {
-        return Ok((caching, [(CONTENT_TYPE, content_type), (CONTENT_ENCODING, "gzip")], compressed).into_response());
+        return Ok((headers, [(CONTENT_TYPE, content_type), (CONTENT_ENCODING, "gzip")], compressed).into_response());
     }
-    Ok((caching, [(CONTENT_TYPE, content_type)], body).into_response())
+    Ok((headers, [(CONTENT_TYPE, content_type)], body).into_response())
 }
 
 pub(super) async fn web_client(Extension(site): CurrentSite, request: Request) -> Result<Response, Refusal> {
@@ -133,13 +140,14 @@ impl WebClient {
         if kind == ClientKind::Converse {
             return Ok(([(CACHE_CONTROL, REVALIDATE)], read_file(directory, request).await?).into_response());
         }
-        let caching = if request.uri().path().starts_with("/assets/") { IMMUTABLE } else { REVALIDATE };
+        let is_asset = request.uri().path().starts_with("/assets/");
+        let (caching, policy) = if is_asset { (IMMUTABLE, RESOURCE_POLICY) } else { (REVALIDATE, CLIENT_POLICY) };
         let scope = (request.uri().path() == "/sw.js").then_some([("service-worker-allowed", "/")]);
         // The validators derive from a file's size and time. Both can be equal in two reproducible builds, and a browser
         // would then keep a page whose assets no longer exist.
         request.headers_mut().remove(IF_NONE_MATCH);
         request.headers_mut().remove(IF_MODIFIED_SINCE);
-        let headers = [(CACHE_CONTROL, caching), (VARY, "accept-encoding"), (CONTENT_SECURITY_POLICY, CLIENT_POLICY)];
+        let headers = [(CACHE_CONTROL, caching), (VARY, "accept-encoding"), (CONTENT_SECURITY_POLICY, policy)];
         Ok((headers, scope, read_file(directory, request).await?).into_response())
     }
 }
