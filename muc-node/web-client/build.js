@@ -102,11 +102,15 @@ for (const file of languages.outputFiles) {
 }
 const TRANSLATIONS = JSON.stringify(translationUrls);
 
+const remover = await build({ ...assets, entryPoints: { location: "src/location/remove.ts" } });
+for (const file of remover.outputFiles) emit(file.path, file.text);
+const LOCATION_REMOVER = JSON.stringify(remover.outputFiles.map(urlOf)[0]);
+
 const page = await build({
   ...assets,
   entryPoints: ["src/main.tsx", "src/styles/main.css"],
   loader: { ".json": "file" },
-  define: { TRANSLATIONS },
+  define: { TRANSLATIONS, LOCATION_REMOVER },
   plugins: [emojiNames, shortTextKeys],
   // These equivalents of xmpp.js's dependencies are smaller, which keeps a first visit within its limit.
   alias: { events: "eventemitter3", "ltx/lib": "ltx/src" },

@@ -69,6 +69,10 @@ export class FakeFiles implements FileService {
   requests: string[] = [];
   response: FileStatus | Failure = Failure.offline();
 
+  async removeLocation(file: File) {
+    return file;
+  }
+
   put(path: string, _file: File, signal: AbortSignal, progress: (bytes: number) => void) {
     return new Promise<void>((resolve, reject) => this.puts.push({ path, signal, progress, resolve, reject }));
   }

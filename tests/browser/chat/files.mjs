@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import { fileURLToPath } from "node:url";
 import { inspect } from "./inspect.mjs";
 import { AUTO_FETCH_BYTES, MAX_FILE_BYTES } from "./site.mjs";
 import { device, hq, options, ship, test } from "./world.mjs";
@@ -15,7 +16,7 @@ const NEWEST = "article:last-of-type";
 /** @type {typeof inspect} */
 const inspectIfThorough = async (user, name) => (options.thorough ? inspect(user, name) : undefined);
 
-/** @type {(name: string, content: string) => string} */
+/** @type {(name: string, content: string | Buffer) => string} */
 function onDisk(name, content) {
   const file = path.join(hq.directory, name);
   fs.writeFileSync(file, content);
@@ -112,7 +113,7 @@ async function shareLargeFile(alice, bob) {
   await alice.page.keyboard.press("Escape");
   await bob.press(".file button", "Fetch");
   const url = await downloadUrl(bob);
-  assert.ok((await bob.page.evaluate(async (url) => (await fetch(url)).text(), url)) === content);
+  assert.ok((await bob.page.evaluate(async (link) => (await fetch(link)).text(), url)) === content);
   assert.equal((await fetch(url)).status, 403, "the link needs a login");
 }
 
@@ -192,4 +193,45 @@ test("a picture opens in a viewer, which leads to the next one and ends with its
   await alice.waitFor("dialog img");
   await other.submitDialog();
   await alice.waitForNo("dialog");
+});
+
+/** `photographs/generate` writes a place as text, and as Exif. The numbers are the seconds of the latitude in both byte orders. */
+const hasLocation = (/** @type {Buffer} */ file) =>
+  /Harbourtown|48[.,]\d\d/.test(file.toString("latin1")) || /33a1000072050000|0000a13300000572/.test(file.toString("hex"));
+
+/** Runs in the page. Returns the dimensions and the pixels as the browser shows them, if it knows the format. */
+async function render(/** @type {number[]} */ bytes) {
+  const image = await createImageBitmap(new Blob([new Uint8Array(bytes)])).catch(() => undefined);
+  if (!image) return undefined;
+  const pen = new OffscreenCanvas(image.width, image.height).getContext("2d");
+  pen?.drawImage(image, 0, 0);
+  return [image.width, image.height, pen?.getImageData(0, 0, image.width, image.height).data.join()];
+}
+
+test("a photograph loses its location before the upload, and nothing else", async () => {
+  const alice = await device("alice");
+  await alice.create("Holiday");
+  /** @type {(file: string) => Promise<Buffer>} */
+  const post = async (file) => {
+    await pick(alice, file);
+    await alice.page.focus("textarea");
+    await alice.page.keyboard.press("Enter");
+    await alice.waitFor(`${NEWEST} [data-state=complete] .file-name`, path.basename(file));
+    const download = async (/** @type {string} */ url) => [...new Uint8Array(await (await fetch(url)).arrayBuffer())];
+    return Buffer.from(await alice.page.evaluate(download, await downloadUrl(alice)));
+  };
+  const directory = fileURLToPath(new URL("photographs", import.meta.url));
+  for (const name of fs.readdirSync(directory).filter((file) => file.includes("."))) {
+    const original = fs.readFileSync(path.join(directory, name));
+    const served = await post(path.join(directory, name));
+    assert.ok(hasLocation(original) && !hasLocation(served), `${name} has its location`);
+    assert.ok(served.includes("Sunrise") && served.length === original.length, `${name} has lost something else`);
+    const shown = await alice.page.evaluate(render, [...served]);
+    assert.deepEqual(shown, await alice.page.evaluate(render, [...original]), name);
+    if (/jpg|png/.test(name)) assert.deepEqual(shown?.slice(0, 2), [16, 24], `${name} is upright`);
+  }
+
+  // An archive has checksums, which a change to the photograph inside it would break.
+  const archive = Buffer.concat([Buffer.from("PK\x03\x04"), fs.readFileSync(path.join(directory, "photo.jpg"))]);
+  assert.deepEqual(await post(onDisk("holiday.zip", archive)), archive);
 });

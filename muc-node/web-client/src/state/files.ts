@@ -22,6 +22,7 @@ export interface FileStatus {
 
 /** The HTTP requests for files. Each throws a `Failure` if it does not succeed. */
 export interface FileService {
+  removeLocation(file: File): Promise<File>;
   put(path: string, file: File, signal: AbortSignal, onProgress: (sentBytes: number) => void): Promise<void>;
   /** `POST` also asks the site to fetch the original. */
   status(method: "GET" | "POST", path: string): Promise<FileStatus>;

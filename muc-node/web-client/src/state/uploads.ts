@@ -83,10 +83,11 @@ export class Uploads {
     item.sentBytes = 0;
     const { signal } = item.controller;
     try {
+      const file = await files.removeLocation(item.file);
       // A slot takes one request, so each attempt needs its own.
-      const { path, url } = await requestSlot(link, domain(account.jid), item.file);
+      const { path, url } = await requestSlot(link, domain(account.jid), file);
       signal.throwIfAborted();
-      await files.put(path, item.file, signal, (sentBytes) => {
+      await files.put(path, file, signal, (sentBytes) => {
         item.sentBytes = sentBytes;
         this.context.changed();
       });

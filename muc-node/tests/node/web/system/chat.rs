@@ -57,6 +57,7 @@ stories! {
     files {
         files_reach_the_other_site,
         picture_opens_in_a_viewer,
+        photograph_loses_its_location,
     }
     inbox {
         mention_stays_marked_on_every_device,
