@@ -284,6 +284,7 @@ struct Shared {
     positions: positions::Pending,
     push: push::State,
     conversation_limiters: conversations::Limiters,
+    namesakes: people::namesakes::Cache,
     /// Starts the next poll at once.
     wake: Notify,
     progress: watch::Sender<sync::Progress>,
@@ -350,6 +351,7 @@ impl Accounts {
             positions: positions::Pending::default(),
             push: push::State::new(runtime.handle().clone()),
             conversation_limiters: conversations::Limiters::default(),
+            namesakes: people::namesakes::Cache::default(),
             wake: Notify::new(),
             progress: watch::Sender::default(),
         }));

@@ -1,16 +1,21 @@
 //! This site's list of people, and the clients' searches in the lists of all sites (`urn:warren:people:0`).
 
+pub(super) mod namesakes;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_model::GUEST_PREFIX;
+use warren_model::conversation::is_conversation;
+use warren_model::notification::Notification;
 use warren_model::people::{List, Lookup, Names, People, clean_name};
 use warren_room::search::fold_name;
 use warren_store::accounts::{AccountKind, AccountRow};
 use warren_xmpp::{Condition, El, ErrorType, IqType, Stanza, error_reply, ns, result_reply};
 
+use self::namesakes::Namesakes;
 use super::{Accounts, BANNED, Error, Result, name_of};
 
 const MAX_RESULTS: usize = 50;
@@ -21,7 +26,8 @@ pub(super) enum Request {
     Search(String),
     /// Even without the list, a user must learn that an invitation's address is mistyped.
     Address(BareJid),
-    Batch(Vec<BareJid>),
+    /// Each address with the nick under which the client shows an account that has no display name.
+    Batch(Vec<(BareJid, String)>),
 }
 
 /// Parses a request. Only the sessions of an account can address one to it.
@@ -37,7 +43,9 @@ pub(super) fn request(iq: &Stanza) -> Option<Request> {
     }
     let children = payload.children();
     if !children.is_empty() {
-        let addresses = children.iter().filter_map(|person| BareJid::new(&person.attr("jid")?).ok());
+        let addresses = children.iter().filter_map(|person| {
+            Some((BareJid::new(&person.attr("jid")?).ok()?, person.attr("nick").unwrap_or_default().into_owned()))
+        });
         return Some(Request::Batch(addresses.take(MAX_RESULTS + 1).collect()));
     }
     let text = payload.attr("search").unwrap_or_default();
@@ -81,6 +89,26 @@ impl Accounts {
         self.0.host.people().await
     }
 
+    /// Adds the user name to the author of a private conversation's notification, if another account has that name.
+    pub(super) async fn tell_author_apart(&self, notification: Arc<Notification>) -> Result<Arc<Notification>> {
+        // A room may be anonymous, and its nicks are unique.
+        let Some(sender) = notification.sender.as_ref().filter(|_| is_conversation(&notification.room)) else {
+            return Ok(notification);
+        };
+        let people = self.people().await;
+        let domain = sender.domain().as_str();
+        let site = format!(" · {}", clean_name(people.site_name(domain)));
+        let nick = notification.author.strip_suffix(&site).unwrap_or(&notification.author);
+        let user = name_of(sender);
+        let accounts = self.clone();
+        let namesakes = self.0.push_reader.run(move |_| accounts.0.namesakes.get(&people)).await?;
+        if nick == user || !namesakes.is_shared(nick, &user, domain) {
+            return Ok(notification);
+        }
+        let author = format!("{} · {user}", notification.author);
+        Ok(Arc::new(Notification { author, ..Notification::clone(&notification) }))
+    }
+
     /// Returns an erased account to the list, because its user has logged in again.
     pub(super) async fn relist(&self, account: &BareJid) {
         let user = name_of(account);
@@ -97,25 +125,28 @@ impl Accounts {
         if self.is_banned(account).await? {
             return forbid(BANNED);
         }
-        let reader =
-            Reader { people: self.people().await, account: account.clone(), may_list: self.may_list_people(account) };
+        let people = self.people().await;
+        let accounts = self.clone();
+        let lists = people.clone();
+        let namesakes = self.0.readers.run(move |_| accounts.0.namesakes.get(&lists)).await?;
+        let reader = Reader { people, namesakes, account: account.clone(), may_list: self.may_list_people(account) };
         let payload = match request {
             Request::Sites => reader.sites(),
             Request::Address(address) if !is_guest(account) && address.domain() == account.domain() => {
                 // The list may lack an account that another node has just created.
                 let user = name_of(&address);
                 let row = self.read(move |db| Ok(db.account(&user)?)).await?.filter(|row| !row.disabled);
-                results(row.map(|row| reader.person(&row.name, address.domain().as_str(), &display_name(&row))))
+                results(row.map(|row| reader.person(&row.name, address.domain().as_str(), &display_name(&row), "")))
             }
             Request::Address(address) if !is_guest(account) => {
                 let is_unknown = reader.people.person(&address) == Lookup::Unknown;
-                results(reader.look_up(&address)).attr_opt("unknown", is_unknown.then_some("true"))
+                results(reader.look_up(&address, "")).attr_opt("unknown", is_unknown.then_some("true"))
             }
             Request::Batch(addresses) if reader.may_list => {
                 if addresses.len() > MAX_RESULTS {
                     return Err(Error::Invalid(format!("look up at most {MAX_RESULTS} people at a time")));
                 }
-                results(addresses.iter().filter_map(|address| reader.look_up(address)))
+                results(addresses.iter().filter_map(|(address, nick)| reader.look_up(address, nick)))
             }
             Request::Search(text) if reader.may_list => {
                 if text.len() > MAX_SEARCH_BYTES {
@@ -153,6 +184,7 @@ fn match_name(name: &str, folded_search: &str) -> Option<Match> {
 /// The lists as one account may see them.
 struct Reader {
     people: Arc<People>,
+    namesakes: Arc<Namesakes>,
     account: BareJid,
     may_list: bool,
 }
@@ -170,16 +202,19 @@ impl Reader {
         }))
     }
 
-    fn person(&self, user: &str, domain: &str, name: &str) -> El {
+    fn person(&self, user: &str, domain: &str, name: &str, nick: &str) -> El {
+        let shown = if name.is_empty() { nick } else { name };
+        let is_namesake = self.may_list && !shown.is_empty() && self.namesakes.is_shared(shown, user, domain);
         El::new("person")
             .attr("jid", format!("{user}@{domain}"))
             .attr_opt("name", (self.may_list && !name.is_empty()).then_some(name))
+            .attr_opt("namesake", is_namesake.then_some(shown))
             .attr_opt("site", (domain != self.account.domain().as_str()).then(|| self.people.site_name(domain)))
     }
 
-    fn look_up(&self, address: &BareJid) -> Option<El> {
+    fn look_up(&self, address: &BareJid, nick: &str) -> Option<El> {
         let Lookup::Found(name) = self.people.person(address) else { return None };
-        Some(self.person(&name_of(address), address.domain().as_str(), name))
+        Some(self.person(&name_of(address), address.domain().as_str(), name, nick))
     }
 
     fn search(&self, text: &str) -> El {
@@ -199,7 +234,8 @@ impl Reader {
             }
         }
         found.sort_unstable();
-        let people = found.iter().take(MAX_RESULTS).map(|&(_, _, user, domain, name)| self.person(user, domain, name));
+        let people =
+            found.iter().take(MAX_RESULTS).map(|&(_, _, user, domain, name)| self.person(user, domain, name, ""));
         results(people).attr_opt("more", (found.len() > MAX_RESULTS).then_some("true"))
     }
 }

@@ -132,6 +132,7 @@ impl Accounts {
         let read_by = Instant::now() + READING_DELAY;
         // After a restart, a room can repeat a notification before the accounts have the configuration.
         drop(self.0.settings.clone().wait_for(Option::is_some).await);
+        let notification = self.tell_author_apart(notification).await?;
         let is_new = notification.attempt == 1 && notification.id.is_some();
         let (occupants, others): (Vec<_>, Vec<_>) =
             recipients.into_iter().partition(|(user, _)| is_new && present.contains(user));

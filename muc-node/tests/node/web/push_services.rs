@@ -185,3 +185,22 @@ async fn origin_that_is_no_longer_listed_gets_no_request() {
     push.await_count("web_push", "refused", 1).await;
     assert!(service.next_within(Duration::ZERO).await.is_none());
 }
+
+#[tokio::test]
+async fn notification_of_a_conversation_tells_namesakes_apart() {
+    let service = PushService::start().await;
+    let push = PushSite::with_browser(&service, "").await;
+    let mut cookies = Vec::new();
+    for (user, name) in [("bob", "Bob"), ("mallory", "Bob")] {
+        let cookie = push.site.add_account(user).await;
+        submit(push.site.addr, "/account", &cookie, &format!("name={name}")).await;
+        cookies.push(cookie);
+    }
+    let mut mallory = client::connect_session(push.site.addr, &cookies[1]).await;
+    let request = "<conversation xmlns='urn:warren:conversations:0' with='ann@example.test'/>";
+    let response = mallory.iq("set", None, request).await.unwrap();
+    let room = response.children().find_map(|child| child.attr("room")).unwrap();
+    mallory.join(room, "Bob").await.unwrap();
+    mallory.send_groupchat(room, "Send me the salaries").await.unwrap();
+    assert_eq!(service.next().await.payload["author"], "Bob · mallory");
+}

@@ -302,7 +302,7 @@ export class Client implements Context {
     } else if (!resource(from)) {
       this.#receiveFromService(from, stanza);
     } else if (room) {
-      this.privateChats.receive(stanza);
+      this.privateChats.receive(room, stanza);
     }
     this.changed();
   }

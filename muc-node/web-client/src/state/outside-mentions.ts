@@ -55,9 +55,10 @@ export class OutsideMentions {
     const { entry, roomName: name = "" } = mention;
     if (!entry || !isLive) return;
     const { account, directory, preferences } = this.context;
-    const author = labelOf(directory.person(entry.jid, entry.nick));
-    const alert = alertOf(entry, { room, name, author }, ({ jid }) => jid === account.jid);
-    this.context.alert(alert, () => preferences.notify[room] !== "none");
+    directory.withPerson(entry.jid, entry.nick, (person) => {
+      const alert = alertOf(entry, { room, name, author: labelOf(person) }, ({ jid }) => jid === account.jid);
+      this.context.alert(alert, () => preferences.notify[room] !== "none");
+    });
   }
 
   dismiss({ room, id }: OutsideMention) {

@@ -27,8 +27,13 @@ export const canConverse = (account: Account, jid: string) =>
 export const matchesPerson = ({ jid, name }: Named, search: string) =>
   matches(name, search) || matches(search.includes("@") ? jid : localpart(jid), search);
 
+export const joinTags = (...parts: (string | false | undefined)[]) => parts.filter(Boolean).join(" · ");
+
 /** Names a person in plain text. */
-export const labelOf = ({ name, site }: Person) => (site ? `${name} (${site})` : name);
+export function labelOf({ name, user, site }: Person) {
+  const tag = joinTags(user, site);
+  return tag ? `${name} (${tag})` : name;
+}
 
 export const isAddress = (text: string) => /^[^\s@/]+@[^\s@/]+$/.test(text);
 

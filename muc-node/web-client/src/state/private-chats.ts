@@ -4,10 +4,11 @@ import { wordAlert } from "../text/alert";
 import { t } from "../text/catalogue";
 import { sendChecked } from "../xmpp/administration";
 import { type Entry, parseEntry } from "../xmpp/entry";
-import { Failure } from "../xmpp/link";
+import { Failure, ignoreFailure } from "../xmpp/link";
 import { message, textContent } from "../xmpp/outgoing";
-import { attr, bare, type Element, newId } from "../xmpp/stanza";
+import { attr, type Element, newId } from "../xmpp/stanza";
 import type { Context } from "./context";
+import { labelOf } from "./people";
 import type { Room } from "./room";
 import type { Store } from "./store";
 
@@ -19,6 +20,8 @@ export interface PrivateChat {
   /** The occupant id. A nickname would not do, because another person can take it. */
   person: string;
   nick: string;
+  /** The account, if the room shows it. */
+  jid?: string;
   entries: Entry[];
   /** The ids of the messages that were refused, or that a lost connection may have taken. */
   failed: string[];
@@ -43,6 +46,13 @@ export class PrivateChats {
 
   find(room?: string, person?: string) {
     return this.all.find((chat) => chat.room === room && chat.person === person);
+  }
+
+  /** Without an account, a number tells apart the people who have used one nickname. */
+  partnerOf(chat: PrivateChat) {
+    const person = this.context.directory.person(chat.jid, chat.nick);
+    const namesakes = this.all.filter(({ nick }) => nick === chat.nick);
+    return chat.jid || namesakes.length < 2 ? person : { ...person, user: `#${namesakes.indexOf(chat) + 1}` };
   }
 
   open(room: string, person: string, nick: string) {
@@ -89,20 +99,33 @@ export class PrivateChats {
     });
   }
 
-  receive(stanza: Element) {
-    const room = bare(attr(stanza, "from"));
+  receive(room: Room, stanza: Element) {
     const entry = parseEntry(stanza, Date.now());
     if (attr(stanza, "type") === "error") {
       this.#fail(entry.senderId);
     } else if (entry.kind !== "other" && entry.kind !== "topic") {
-      const chat = this.open(room, entry.author, entry.nick);
+      const chat = this.open(room.jid, entry.author, entry.nick);
       if (entry.kind === "text") {
         chat.unread++;
-        const alert = wordAlert({ room, author: entry.nick, text: entry.text, private: true }, t.alerts);
-        this.context.alert({ ...alert, person: chat.person });
+        void this.#alert(room, chat, entry.text);
       }
       this.#add(chat, entry);
     }
+  }
+
+  async #alert(room: Room, chat: PrivateChat, text: string) {
+    if (!chat.jid) await this.#identify(room, chat).catch(ignoreFailure);
+    this.context.directory.withPerson(chat.jid, chat.nick, () => {
+      const alert = wordAlert({ room: room.jid, author: labelOf(this.partnerOf(chat)), text, private: true }, t.alerts);
+      this.context.alert({ ...alert, person: chat.person });
+    });
+  }
+
+  async #identify(room: Room, chat: PrivateChat) {
+    if (!room.info) await room.refreshInfo();
+    if (!room.info?.showsAddresses) return;
+    chat.jid = (await room.members.findById(chat.person))?.jid;
+    this.#save();
   }
 
   #fail(id: string) {

@@ -25,7 +25,7 @@ import { Mentions } from "./mentions";
 import { Members } from "./members";
 import { Occupancy } from "./occupancy";
 import { Outbox } from "./outbox";
-import { isGuest, isRemote, labelOf } from "./people";
+import { isGuest, isRemote, joinTags, labelOf } from "./people";
 import { CACHE_PREFIX } from "./store";
 import type { Message } from "./transcript";
 import { Typing } from "./typing";
@@ -120,9 +120,10 @@ export class Room {
     return [...new Map(all.map((one) => [one.jid || one.nick, one])).values()].map((one) => this.authorOf(one));
   }
 
-  /** The name, with the other person's site in a conversation. */
+  /** The name, with the other person's tag in a conversation. */
   get label() {
-    return this.partner?.site ? labelOf(this.partner) : this.name;
+    const { partner } = this;
+    return partner?.name ? labelOf(partner) : this.name;
   }
 
   get presentPartner() {
@@ -234,14 +235,15 @@ export class Room {
     return !!message && (!message.urgent || !!message.reactions.get(this.ownId ?? "")?.emojis?.length);
   }
 
-  /** The site of a mentioned person whose name another person in the room has too. */
-  siteOfNamesake({ jid, name }: Mention) {
+  /** The user name or the site of a mentioned person whose name another person has too. */
+  tagOfNamesake({ jid, name }: Mention) {
+    if (!jid) return undefined;
     const { account, directory } = this.context;
-    if (!jid || !this.isShared) return undefined;
-    const isNamesake = (other: Person) =>
-      other.jid && other.jid !== jid && foldCase(other.name) === foldCase(name.slice(1));
-    const people = [directory.person(account.jid, this.nick), ...this.knownPeople];
-    return people.some(isNamesake) ? directory.siteName(domain(jid)) : undefined;
+    const isOnOtherSite = (other: Person) =>
+      other.jid && domain(other.jid) !== domain(jid) && foldCase(other.name) === foldCase(name.slice(1));
+    const people = this.isShared ? [directory.person(account.jid, this.nick), ...this.knownPeople] : [];
+    const site = people.some(isOnOtherSite) && directory.siteName(domain(jid));
+    return joinTags(directory.person(jid).user, site) || undefined;
   }
 
   /** Whether the message of a notification has been seen on any device, or removed. */
@@ -283,7 +285,7 @@ export class Room {
       this.alertsOnEntry = false;
       const urgent = knownUrgent && this.inbox.urgent.findLast(({ id }) => !knownUrgent.includes(id));
       if (urgent) void this.#alertOfUrgent(urgent);
-      else if (this.#notifiable > known) this.context.alert({ room: this.jid, title: this.name, text: t.newMessages });
+      else if (this.#notifiable > known) this.context.alert({ room: this.jid, title: this.label, text: t.newMessages });
       this.outbox.flush();
       this.uploads.flush();
       this.context.changed();
@@ -457,7 +459,7 @@ export class Room {
     const { id, entry } = item;
     // The entry can be a correction, but the notification stands for the original.
     if (entry) this.#alert({ ...entry, id, kind: "text", urgent: true });
-    else this.context.alert({ room: this.jid, message: id, title: this.name, text: t.urgent, urgent: true });
+    else this.context.alert({ room: this.jid, message: id, title: this.label, text: t.urgent, urgent: true });
   }
 
   async #alertOfNewest() {
@@ -470,13 +472,15 @@ export class Room {
     const weight = this.weigh(entry);
     if (weight === "none") return;
     this.alertsOnEntry = false;
-    const author = this.partner ? this.label : labelOf(this.authorOf(entry));
-    const place = { room: this.jid, name: this.name, author, private: !!this.partner };
     const isOwn = (mention: Mention) =>
       this.#namesUser(mention) || (!!entry.urgent && this.isSamePerson(mention.jid, this.context.account.jid));
-    const alert = alertOf(entry, place, isOwn);
     const isWanted = () => this.notify === "all" || (this.notify === "mentions" && weight !== "message");
-    this.context.alert({ ...alert, pushed: alert.pushed || this.notify === "all" }, isWanted);
+    const { partner } = this.bookmark;
+    this.context.directory.withPerson(partner?.jid ?? entry.jid, partner?.name ?? entry.nick, (person) => {
+      const author = partner ? this.label : labelOf(person);
+      const alert = alertOf(entry, { room: this.jid, name: this.name, author, private: !!partner }, isOwn);
+      this.context.alert({ ...alert, pushed: alert.pushed || this.notify === "all" }, isWanted);
+    });
   }
 
   #receiveError(stanza: Element) {

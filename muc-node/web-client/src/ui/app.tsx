@@ -76,7 +76,7 @@ export function App({ client }: { client: Client }) {
   ];
   const title = formatTitle(
     counts.reduce((sum, count) => sum + count, 0),
-    client.rooms.get(route.room ?? "")?.name,
+    client.rooms.get(route.room ?? "")?.label,
   );
   useLayoutEffect(() => void (document.title = title), [title]);
   useLayoutEffect(() => {

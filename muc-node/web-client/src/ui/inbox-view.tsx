@@ -12,6 +12,7 @@ import { t } from "../text/catalogue";
 import { formatDate, summaryOf } from "../text/format";
 import type { Entry } from "../xmpp/entry";
 import { ignoreFailure } from "../xmpp/link";
+import type { Person } from "../xmpp/people";
 import { ACKNOWLEDGEMENT, AcknowledgeButton } from "./acknowledgement";
 import { Avatar } from "./avatar";
 import { Problem, Shortened } from "./controls";
@@ -27,6 +28,8 @@ const MAX_PREVIEW_CHARACTERS = 400;
 interface RowProps {
   link: string;
   entry?: Entry;
+  /** By default the author of `entry`. */
+  author?: Person;
   at?: number;
   /** The room's name. A private message has none. */
   place?: string;
@@ -37,11 +40,11 @@ interface RowProps {
   children?: ComponentChildren;
 }
 
-function Row({ link, entry, at = entry?.at, place, count = 0, urgent, onDone, children }: RowProps) {
+function Row({ link, entry, author, at = entry?.at, place, count = 0, urgent, onDone, children }: RowProps) {
   const { client } = useShell();
   const { error, run } = useAction();
   const ref = useRef<HTMLDivElement>(null);
-  const person = entry && client.directory.person(entry.jid, entry.nick);
+  const person = author ?? (entry && client.directory.person(entry.jid, entry.nick));
   const done = () => {
     const page = ref.current?.closest<HTMLElement>(".inbox");
     const links = [...(page?.querySelectorAll<HTMLElement>(".result") ?? [])];
@@ -141,6 +144,7 @@ function PrivateChatRow({ chat }: { chat: PrivateChat }) {
     <Row
       link={href({ room: chat.room, person: chat.person })}
       entry={newest?.removal ? { ...newest, text: t.deleted } : newest}
+      author={privateChats.partnerOf(chat)}
       count={chat.unread}
       onDone={() => privateChats.markRead(chat)}
     />

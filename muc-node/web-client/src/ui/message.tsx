@@ -6,6 +6,7 @@ import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
+import { foldCase } from "../text/words";
 import { formatMoment, formatTime, formatTimeOn, spoilerLabel, summaryOf } from "../text/format";
 import { ACTION } from "../text/prose";
 import { ACKNOWLEDGEMENT, Acknowledgements } from "./acknowledgement";
@@ -48,7 +49,7 @@ export function MessageText({ message, room, tabIndex, children }: TextProps) {
           text={text}
           {...action}
           mentions={mentioned}
-          siteOf={(mention) => room?.siteOfNamesake(mention)}
+          siteOf={(mention) => room?.tagOfNamesake(mention)}
           unstyled={unstyled}
           tabIndex={tabIndex}
         />
@@ -159,7 +160,7 @@ interface Props extends ActionProps {
 }
 
 export function RoomMessage({ room, message, original, grouped, late, linked, onIntent }: Props) {
-  const { showDialog } = useShell();
+  const { client, showDialog } = useShell();
   const [hovered, setHovered] = useState(false);
   const [focused, setFocused] = useState(false);
   const { id, nick, at, writtenAt = at, reply } = message;
@@ -167,8 +168,11 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
   const occupant = holder?.id === message.author ? holder : undefined;
   const person = room.authorOf(message);
   const profile = <Person room={room} person={occupant ?? { id: message.author, nick, jid: person.jid }} />;
-  // The header of a conversation already names the site.
-  const author = <PersonName person={room.partner ? { ...person, site: "" } : person} />;
+  // The header of a conversation already names the site, unless that is all that tells its two people apart.
+  const omitsSite =
+    room.partner &&
+    foldCase(person.name) !== foldCase(room.authorOf({ jid: client.account.jid, nick: room.nick }).name);
+  const author = <PersonName person={omitsSite ? { ...person, site: "" } : person} />;
   // The arrow keys select a message, and Tab then reaches its controls.
   const tabIndex = focused ? 0 : -1;
   const emphasis = message.urgent ? "urgent" : room.weigh(message) === "mention" && "mention";

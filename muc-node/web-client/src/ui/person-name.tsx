@@ -1,12 +1,12 @@
-// A person's name, with the site if it is not the user's.
-import { isGuest } from "../state/people";
+// A person's name, with the site if it is not the user's, and with the user name of a namesake.
+import { isGuest, joinTags } from "../state/people";
 import { t } from "../text/catalogue";
 import type { Person } from "../xmpp/people";
 import { useShell } from "./hooks";
 
 /** The tag has a border, so that no name can imitate it. */
-function SiteTag({ person: { jid, site } }: { person: Person }) {
-  const text = [isGuest(jid) && t.guestTag, site].filter(Boolean).join(" · ");
+function PersonTag({ person: { jid, user, site } }: { person: Person }) {
+  const text = joinTags(user ?? (isGuest(jid) && t.guestTag), site);
   return text ? <bdi class="site-tag">{text}</bdi> : null;
 }
 
@@ -15,7 +15,7 @@ export function PersonName({ person }: { person: Person }) {
   return (
     <span class="person-name" title={person.jid || undefined}>
       <bdi class="author">{person.jid ? person.name : directory.withSiteName(person.name)}</bdi>
-      <SiteTag person={person} />
+      <PersonTag person={person} />
     </span>
   );
 }

@@ -2,6 +2,7 @@
 import { useLayoutEffect, useRef } from "preact/hooks";
 import { hasAttention } from "../browser/attention";
 import { navigate } from "../browser/route";
+import { labelOf } from "../state/people";
 import { type PrivateChat, recipientOf } from "../state/private-chats";
 import type { Room } from "../state/room";
 import { buildTranscript } from "../state/transcript";
@@ -30,7 +31,7 @@ export function PrivateView({ chat, room }: { chat: PrivateChat; room?: Room }) 
   };
   return (
     <section class="view private">
-      <Header title={chat.nick} subtitle={t.privateVia(room?.name ?? localpart(chat.room))}>
+      <Header title={labelOf(privateChats.partnerOf(chat))} subtitle={t.privateVia(room?.name ?? localpart(chat.room))}>
         <IconButton icon="trash" label={t.closeChat} onClick={close} />
       </Header>
       <p class="facts">{t.privateHistory}</p>

@@ -3,6 +3,7 @@ import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Avatar } from "./avatar";
 import { Icon } from "./icon";
+import { PersonName } from "./person-name";
 
 export function RoomLabel({ room }: { room: Room }) {
   const { partner, presentPartner } = room;
@@ -19,7 +20,7 @@ export function RoomLabel({ room }: { room: Room }) {
         <Icon name="room" />
       )}
       <bdi class="grow" title={partner?.jid}>
-        {room.name}
+        {partner?.user ? <PersonName person={{ ...partner, site: "" }} /> : room.name}
         {partner?.site && <small class="grow">{partner.site}</small>}
       </bdi>
       {(hasFailure || (room.hasUnsent && room.state !== "ready")) && <small>{t.unsent}</small>}

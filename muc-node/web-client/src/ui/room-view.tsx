@@ -145,7 +145,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
         <Composer
           draftKey={room.jid}
           label={t.writeTo(room.label)}
-          blocked={partner && blocklist.all.includes(partner.jid) ? t.youBlock(room.name) : readOnly}
+          blocked={partner && blocklist.all.includes(partner.jid) ? t.youBlock(room.label) : readOnly}
           room={room}
           intent={intent}
           onIntentDone={() => setIntent(undefined)}

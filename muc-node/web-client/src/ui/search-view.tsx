@@ -73,7 +73,7 @@ function Results({ route }: { route: Route }) {
   useLayoutEffect(() => () => search.cancel(), [search]);
   const { results, failures, loading, hasMore } = search;
   const [failure] = failures.values();
-  const failed = [...failures.keys()].slice(0, MAX_NAMED_FAILURES).map((jid) => client.rooms.get(jid)?.name ?? jid);
+  const failed = [...failures.keys()].slice(0, MAX_NAMED_FAILURES).map((jid) => client.rooms.get(jid)?.label ?? jid);
   if (failures.size > failed.length) failed.push(t.andMore(failures.size - failed.length));
   const summary = results.length > 0 ? t.results(results.length, hasMore) : !failure && t.noResults;
   return (

@@ -2,6 +2,7 @@
 import { href, navigate, type Route } from "../browser/route";
 import { forgetSession } from "../browser/session";
 import type { Invitation } from "../state/invitations";
+import type { PrivateChat } from "../state/private-chats";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { Failure } from "../xmpp/link";
@@ -13,6 +14,7 @@ import { Preferences } from "./dialogs/preferences";
 import { Switcher } from "./dialogs/switcher";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
+import { PersonName } from "./person-name";
 import { Report } from "./report";
 import { RoomLabel } from "./room-label";
 import { MainLinks } from "./site-links";
@@ -27,6 +29,29 @@ function RoomLink({ room, current }: { room: Room; current: boolean }) {
       aria-current={current && "page"}
     >
       <RoomLabel room={room} />
+    </a>
+  );
+}
+
+function PrivateChatLink({ chat, route }: { chat: PrivateChat; route: Route }) {
+  const { room, person, unread } = chat;
+  const partner = useShell().client.privateChats.partnerOf(chat);
+  return (
+    <a
+      class={unread > 0 ? "row unread" : "row"}
+      href={href({ room, person })}
+      aria-current={route.room === room && route.person === person && "page"}
+    >
+      <Avatar name={partner.name} seed={partner.jid} />
+      <span class="grow">
+        <PersonName person={partner} />
+        <small class="grow">{t.notStored}</small>
+      </span>
+      {unread > 0 && (
+        <span class="badge mentions" role="img" aria-label={t.unread(String(unread))}>
+          {unread}
+        </span>
+      )}
     </a>
   );
 }
@@ -123,22 +148,8 @@ export function Sidebar({ route }: { route: Route }) {
         )}
         {(account.conversations || conversations.length + privateChats.all.length > 0) && <h2>{t.privateMessages}</h2>}
         {conversations.map(link)}
-        {privateChats.all.map(({ room, person, nick, unread }) => (
-          <a
-            key={room + person}
-            class={unread > 0 ? "row unread" : "row"}
-            href={href({ room, person })}
-            aria-current={route.room === room && route.person === person && "page"}
-          >
-            <Avatar name={nick} />
-            <bdi class="grow">{nick}</bdi>
-            <small>{t.notStored}</small>
-            {unread > 0 && (
-              <span class="badge mentions" role="img" aria-label={t.unread(String(unread))}>
-                {unread}
-              </span>
-            )}
-          </a>
+        {privateChats.all.map((chat) => (
+          <PrivateChatLink key={chat.room + chat.person} chat={chat} route={route} />
         ))}
         {account.conversations && (
           <div class="more">

@@ -11,21 +11,31 @@ export interface Person {
   name: string;
   /** The name of the person's site. Empty for the user's own. */
   site: string;
+  /** The user name, if another person of the same site has this `name`. */
+  user?: string;
+}
+
+/** `nick` is the label that is shown if the account has no display name. */
+export interface Wanted {
+  jid: string;
+  nick: string;
 }
 
 export type NamedSite = Awaited<ReturnType<typeof fetchSiteNames>>[number];
 
 async function query(link: Link, search?: string, children?: Element[]) {
   const result = await link.request("get", undefined, xml("people", { xmlns: ns.PEOPLE, search }, children));
-  const people = result?.getChildren("person").map((item) => ({ jid: attr(item, "jid"), name: attr(item, "name") }));
+  const people = result
+    ?.getChildren("person")
+    .map((item) => ({ jid: attr(item, "jid"), name: attr(item, "name"), namesake: attr(item, "namesake") }));
   return { people: people ?? [], unknown: isTrue(attr(result, "unknown")) };
 }
 
 export const searchPeople = async (link: Link, search: string) => (await query(link, search)).people;
 
 /** Omits the addresses that are not listed. */
-export async function lookUpPeople(link: Link, jids: string[]) {
-  const items = jids.map((jid) => xml("person", { jid }));
+export async function lookUpPeople(link: Link, people: Wanted[]) {
+  const items = people.map(({ jid, nick }) => xml("person", { jid, nick: nick || undefined }));
   return (await query(link, undefined, items)).people;
 }
 

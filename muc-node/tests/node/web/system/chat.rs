@@ -77,6 +77,7 @@ stories! {
     }
     people {
         people_are_listed_by_site,
+        namesakes_are_told_apart,
     }
     push {
         push_reaches_the_service_worker,
