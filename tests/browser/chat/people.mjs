@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { inspect } from "./inspect.mjs";
 import { until } from "./site.mjs";
-import { addPerson, bot, device, hq, ship, test } from "./world.mjs";
+import { addAccount, addPerson, bot, device, hq, ship, test } from "./world.mjs";
 
 test("people are listed by site, absent ones stay listed, and the summarised ones are fetched on request", async () => {
   const writer = await bot("erin");
@@ -100,4 +100,34 @@ test("namesakes are told apart in the sidebar, the inbox, rooms, searches and no
   await user.press(".sidebar a", "Search messages");
   await user.search("salaries", 4);
   assert.deepEqual((await user.texts(".result .site-tag")).sort(), ["ann", "eve", "mallory", "mallory"]);
+});
+
+test("members and bans take a user name or a domain, and refuse an unknown account", async () => {
+  await addAccount("dan.lee");
+  await addAccount("erin");
+  const alice = await device("alice");
+  await alice.create("Board", "private");
+  await alice.choose("Members and bans");
+  /** @type {(text: string, affiliation?: string) => Promise<void>} */
+  const add = async (text, affiliation = "member") => {
+    await alice.fill("dialog [name=jid]", text);
+    await alice.page.select("dialog form select", affiliation);
+    await alice.press("dialog .primary:enabled");
+  };
+  for (const name of ["dan.lee", "Erin"]) {
+    await add(name);
+    await alice.waitFor(`[data-listing="${name.toLowerCase()}@${hq.domain}"]`);
+  }
+  for (const unknown of [`nobody@${hq.domain}`, "dan.leee", "nobody"]) {
+    await add(unknown);
+    await alice.waitFor("dialog .problem", `“${unknown}”`);
+  }
+  await inspect(alice, "members-unknown");
+  await add("@spam.example", "outcast");
+  await alice.waitFor('[data-listing="spam.example"]');
+  await add("zoe@partner.example");
+  await alice.waitFor('[data-listing="zoe@partner.example"]');
+  await add(hq.domain);
+  await alice.waitFor(`[data-listing="${hq.domain}"]`);
+  assert.equal((await alice.texts("[data-listing]")).length, 6);
 });

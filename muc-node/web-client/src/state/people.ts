@@ -1,4 +1,5 @@
 // Finds people, to invite them or to write to them.
+import { t } from "../text/catalogue";
 import { matches } from "../text/format";
 import { foldAddress } from "../text/words";
 import { invite } from "../xmpp/administration";
@@ -70,4 +71,18 @@ async function searchRooms({ sortedRooms }: Client, search: string) {
 export async function invitePerson(client: Client, room: string, jid: string) {
   if ((await checkPerson(client, jid)) === "missing") throw new Failure("unknown-person");
   await invite(client.link, room, jid);
+}
+
+/**
+ * The address or the domain that a user has typed into a list of members or bans. `dan.lee` could be either, so only
+ * the domains of the fleet need no `@` before them.
+ */
+export async function resolveMember(client: Client, typed: string) {
+  const text = foldAddress(typed);
+  const [, stated] = /^\*?@([^\s@/]+)$/.exec(text) ?? [];
+  if (stated) return stated;
+  if (client.directory.hasSite(text)) return text;
+  const jid = addressOf(client.account, text);
+  if ((await checkPerson(client, jid)) === "missing") throw new Error(t.unknownAccount(typed));
+  return jid;
 }

@@ -78,6 +78,7 @@ stories! {
     people {
         people_are_listed_by_site,
         namesakes_are_told_apart,
+        members_and_bans_take_a_user_name,
     }
     push {
         push_reaches_the_service_worker,

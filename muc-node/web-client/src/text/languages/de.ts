@@ -139,7 +139,9 @@ export default {
   leaveHint: "Der Raum verschwindet auf allen Geräten aus Ihrer Liste. Ungesendete Nachrichten werden verworfen.",
   destroy: "Raum löschen",
   destroyHint: "Der Raum und seine Nachrichten werden für alle an diesem Standort unwiderruflich gelöscht.",
-  address: "Adresse oder Domain",
+  address: "Benutzername, Adresse oder @Domain",
+  unknownAccount: (name) =>
+    `Es gibt kein Konto „${name}“. Prüfen Sie die Schreibweise. Für alle bei einer Domain stellen Sie ihr ein @ voran.`,
   add: "Hinzufügen",
   rights: "Rechte",
   rightsOf: (person) => `Rechte von ${person}`,

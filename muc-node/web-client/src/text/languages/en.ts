@@ -132,7 +132,9 @@ const texts = {
   leaveHint: "The room disappears from your list on all devices. Unsent messages are discarded.",
   destroy: "Delete the room",
   destroyHint: "This deletes the room and its messages for everyone on this site. It cannot be undone.",
-  address: "Address or domain",
+  address: "Username, address or @domain",
+  unknownAccount: (name: string) =>
+    `There is no account “${name}”. Check the spelling. For everyone at a domain, write @ before it.`,
   add: "Add",
   rights: "Rights",
   rightsOf: (person: string) => `Rights of ${person}`,

@@ -139,7 +139,9 @@ export default {
   leaveHint: "La sala desaparece de tu lista en todos los dispositivos. Los mensajes sin enviar se descartan.",
   destroy: "Eliminar la sala",
   destroyHint: "La sala y sus mensajes se eliminarán para todos en esta sede. No se puede deshacer.",
-  address: "Dirección o dominio",
+  address: "Usuario, dirección o @dominio",
+  unknownAccount: (name) =>
+    `No existe la cuenta «${name}». Comprueba cómo se escribe. Para todo un dominio, escribe @ delante.`,
   add: "Añadir",
   rights: "Permisos",
   rightsOf: (person) => `Permisos de ${person}`,

@@ -139,7 +139,9 @@ export default {
   leaveHint: "Le salon disparaît de votre liste sur tous vos appareils. Les messages non envoyés sont supprimés.",
   destroy: "Supprimer le salon",
   destroyHint: "Le salon et ses messages seront définitivement supprimés pour tout le monde sur ce site.",
-  address: "Adresse ou domaine",
+  address: "Identifiant, adresse ou @domaine",
+  unknownAccount: (name) =>
+    `Le compte «\u00A0${name}\u00A0» n’existe pas. Vérifiez l’orthographe. Pour tout un domaine, faites-le précéder de @.`,
   add: "Ajouter",
   rights: "Droits",
   rightsOf: (person) => `Droits de ${person}`,

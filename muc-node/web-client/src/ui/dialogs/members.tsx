@@ -1,12 +1,13 @@
 // Lists and changes a room's owners, admins, members and bans.
 import { useCallback, useState } from "preact/hooks";
+import { resolveMember } from "../../state/people";
 import type { Room } from "../../state/room";
 import { t } from "../../text/catalogue";
 import { matches } from "../../text/format";
 import { AFFILIATIONS, fetchAffiliated, setRights } from "../../xmpp/administration";
 import { ignoreRefusal } from "../../xmpp/link";
 import { Filter, Form, Input, Problem, Select } from "../controls";
-import { useAction, useLoaded } from "../hooks";
+import { useAction, useLoaded, useShell } from "../hooks";
 import { Dialog } from "./dialog";
 
 const MAX_LISTED_MEMBERS = 100;
@@ -20,6 +21,7 @@ async function fetchMembers({ context, jid }: Room) {
 }
 
 export function Members({ room }: { room: Room }) {
+  const { client } = useShell();
   const [filter, setFilter] = useState("");
   const [newAffiliation, setNewAffiliation] = useState("member");
   const [request, setRequest] = useState(() => fetchMembers(room));
@@ -51,8 +53,11 @@ export function Members({ room }: { room: Room }) {
         ))}
       </ul>
       {members.length > MAX_LISTED_MEMBERS && <small>{t.andMore(members.length - MAX_LISTED_MEMBERS)}</small>}
-      <Form action={t.add} onSubmit={(field) => change(field("jid").trim(), newAffiliation)}>
-        <Input label={t.address} name="jid" pattern=".+[@.].+" required />
+      <Form
+        action={t.add}
+        onSubmit={async (field) => change(await resolveMember(client, field("jid").trim()), newAffiliation)}
+      >
+        <Input label={t.address} name="jid" pattern=".*\S.*" autocapitalize="none" required />
         <Select label={t.rights} options={t.affiliations} value={newAffiliation} onChange={setNewAffiliation} />
       </Form>
     </Dialog>
