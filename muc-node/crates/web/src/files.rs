@@ -137,7 +137,7 @@ async fn with_login(
             return Err(needs_login("this link needs a login"));
         };
         let file = load(&site, address.id()?).await?;
-        access::check_reader(&site, &file, &session.account.jid).await?;
+        access::check_reader(&site, &file, &session.account).await?;
         serve(&site, file, &parameters, &method, &request, transfer).await
     };
     respond.await.unwrap_or_else(|refusal| refuse(refusal, &request))

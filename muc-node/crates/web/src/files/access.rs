@@ -2,6 +2,7 @@
 
 use axum::http::StatusCode;
 use jid::BareJid;
+use warren_accounts::Account;
 use warren_model::files::{FileRow, FileSignature};
 use warren_os::clock;
 
@@ -16,10 +17,12 @@ pub(super) async fn is_signed(site: &Website, file: &FileRow, signature: &str) -
 }
 
 /// The refusal does not reveal that the file exists.
-pub(super) async fn check_reader(site: &Website, file: &FileRow, user: &BareJid) -> Result<(), Refusal> {
+pub(super) async fn check_reader(site: &Website, file: &FileRow, account: &Account) -> Result<(), Refusal> {
     let may_read = match &file.room_jid {
-        Some(room) => may_read_room(site, room, user).await?,
-        None => file.owner == *user,
+        // The gateway confines an invited guest to one room, and the other rooms do not know that.
+        Some(room) if account.room.as_ref().is_some_and(|only| only != room) => false,
+        Some(room) => may_read_room(site, room, &account.jid).await?,
+        None => file.owner == account.jid,
     };
     if may_read { Ok(()) } else { Err(not_found()) }
 }

@@ -106,6 +106,23 @@ async fn room_with_a_password_serves_its_files_after_the_join() -> Result<()> {
 }
 
 #[tokio::test]
+async fn invited_guest_gets_no_file_of_another_open_room() -> Result<()> {
+    let site = start_site().await;
+    let link = site.ok("guest-link create ops").await;
+    let origin = site.url("");
+    let headers = [("Origin", &*origin), ("Content-Type", "application/x-www-form-urlencoded")];
+    let login = files::request("POST", link.trim(), &headers, b"nick=Visitor").await?;
+    let cookie = login.header("set-cookie").split(';').next().unwrap_or_default();
+    let mut alice = create_room(&site, &site.room("lobby"), "membersonly", "0").await?;
+    alice.join(&site.room("ops"), "Alice").await?;
+    for (room, status) in [("ops", 200), ("lobby", 404)] {
+        let path = unsigned_path(&post_picture(&mut alice, &site.room(room)).await?);
+        assert_eq!(site.request("GET", &path, &[("Cookie", cookie)], &[]).await?.status, status, "{room}");
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn file_of_a_conversation_is_for_its_two_accounts() -> Result<()> {
     let site = start_site().await;
     let mut alice = site.login("alice").await?;
