@@ -6,7 +6,7 @@ use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Ban, Role};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
-use super::{archive, create, delivery, erase, role, service, webhook};
+use super::{archive, create, delivery, erase, oversight, role, service, webhook};
 use crate::command::{Error, Impact, OccupantSummary, Response, RoomCommand};
 use crate::room::Room;
 use crate::state::{Nick, Occupant, RoomInfo, RoomView, entry_bytes};
@@ -32,7 +32,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
             Response::Done(Impact::on_room(room.occupants.any_local(), 0))
         }
         RoomCommand::FetchFile(id) => Response::Done(room.federation().files().fetch_file(*id)?),
-        RoomCommand::MayRead(user) => Response::MayRead(may_read(room, user)),
+        RoomCommand::MayRead(user) => Response::MayRead(admit_download(room, user)),
         RoomCommand::Audit(domain) => Response::Done(room.federation().repair().audit_now(domain)),
         RoomCommand::Erase(step) => erase::run(room, step)?,
         RoomCommand::AddWebhook(name, webhook) => Response::Done(webhook::add(room, name, webhook)?),
@@ -45,15 +45,18 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
     Ok(response)
 }
 
-/// Applies the rule for the archive. A session in the room has passed the checks that only a join can, such as the password.
-fn may_read(room: &Room, user: &BareJid) -> bool {
-    match room.occupants.local_clients_of(user).next() {
-        Some(session) => archive::may_read(room.view(), session).is_ok(),
-        None => {
-            !room.topology().is_banned_remotely(user, room.outbox.now())
-                && archive::may_read(room.view(), &Jid::from(user.clone())).is_ok()
-        }
+/// Applies the archive's rule. A session in the room has passed the checks of a join, such as the password.
+fn admit_download(room: &mut Room, user: &BareJid) -> bool {
+    let session = room.occupants.local_clients_of(user).next().cloned();
+    if session.is_none() && room.topology().is_banned_remotely(user, room.outbox.now()) {
+        return false;
     }
+    let reader = session.unwrap_or_else(|| Jid::from(user.clone()));
+    let may_read = archive::may_read(room.view(), &reader).is_ok();
+    if may_read {
+        oversight::note_reading(room, &reader);
+    }
+    may_read
 }
 
 fn list_occupants(view: RoomView<'_>) -> Vec<OccupantSummary> {

@@ -36,7 +36,7 @@ pub(super) fn note_presence(room: &mut Room, user: &BareJid) {
     }
 }
 
-/// Called for each archive query. An occupant's entry has its own notice.
+/// Called for each archive query and each download with a login. An occupant's entry has its own notice.
 pub(super) fn note_reading(room: &mut Room, reader: &Jid) {
     if is_overseer(room.view(), reader) && room.occupants.nick_of(reader).is_none() {
         post(room, &reader.to_bare(), "administrator-read", "has read this room without being a member");

@@ -106,6 +106,17 @@ async fn room_with_a_password_serves_its_files_after_the_join() -> Result<()> {
 }
 
 #[tokio::test]
+async fn download_by_a_service_administrator_leaves_a_notice() -> Result<()> {
+    let site = start_site().await;
+    site.ok("account add root --groups admins").await;
+    let room = site.room("board");
+    let url = post_picture(&mut create_room(&site, &room, "membersonly", "1").await?, &room).await?;
+    site.web_login("root").await?.download(&url, TIMEOUT).await?;
+    site.wait_for("log board", "root@hq.lit has read this room").await;
+    Ok(())
+}
+
+#[tokio::test]
 async fn invited_guest_gets_no_file_of_another_open_room() -> Result<()> {
     let site = start_site().await;
     let link = site.ok("guest-link create ops").await;
