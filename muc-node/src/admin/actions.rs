@@ -5,6 +5,7 @@
 //! administrator.
 
 mod calls;
+pub(crate) mod departure;
 mod erase;
 mod execute;
 mod recover;

@@ -14,6 +14,7 @@ mod common;
 mod control;
 mod conversations;
 mod crowd;
+mod deleted_accounts;
 mod docs;
 mod equal_sites;
 mod file_fleet;

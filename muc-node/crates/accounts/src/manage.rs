@@ -11,6 +11,7 @@ use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Snapshot, 
 
 use super::creators::end_links_of;
 use super::credentials::{self, new_credential};
+use super::deletion::{check_unreserved, is_reserved};
 use super::push::delete_topic;
 use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
 
@@ -42,7 +43,7 @@ pub(super) fn display_name(name: Option<&str>) -> Option<String> {
 pub(super) fn check_unused(db: &mut Snapshot<'_>, name: &str) -> Result<()> {
     match db.account(name)? {
         Some(_) => Err(Error::Conflict(format!("the account {name} already exists: choose another name"))),
-        None => Ok(()),
+        None => check_unreserved(db, name),
     }
 }
 
@@ -167,22 +168,6 @@ impl Accounts {
         self.await_rooms(version).await.map(|()| true)
     }
 
-    /// Deletes an account with its credentials and data.
-    pub async fn delete(&self, username: &str) -> Result<Account> {
-        let settings = self.settings().await?;
-        let name = parse_name(username, &settings.clients)?;
-        self.write(move |tx| {
-            let row = existing(tx, &name)?;
-            if row.kind == AccountKind::Declared {
-                check_local(&row)?;
-            }
-            end_links_of(tx, &name)?;
-            tx.delete_account(&name)?;
-            Account::new(&row, &settings.clients)
-        })
-        .await
-    }
-
     /// Erases the data of the account with the address `user`, as [`erase_data`] does. `None` if there is no such
     /// account. Call it after the user has been erased from the rooms, because it also deletes the copies of the user's
     /// messages that wait for others.
@@ -212,7 +197,7 @@ pub fn count_data(db: &mut Snapshot<'_>, name: &str) -> Result<Option<usize>, St
 }
 
 /// Deletes an account's bookmarks, profile, private storage, waiting messages and display name, and returns their
-/// number. The account itself stays. Deleting it would lift a block on it, and free its name for another person.
+/// number. The account itself stays. Deleting it would lift a block on it.
 pub fn erase_data(tx: &mut Transaction<'_>, name: &str) -> Result<Option<usize>, StoreError> {
     tx.delete_links_for(name)?;
     end_links_of(tx, name)?;
@@ -241,7 +226,15 @@ pub(super) fn store_declared(tx: &mut Transaction<'_>, declared: &BTreeMap<Box<s
             tracing::warn!(
                 account = &**name,
                 "ignoring a line of the accounts Secret, because a user of the identity provider has that name: \
-                 choose another name, or delete that account and restart a node"
+                 choose another name, or run `account delete` and `account release` for it"
+            );
+            continue;
+        }
+        if is_reserved(tx, name)? {
+            tracing::warn!(
+                account = &**name,
+                "ignoring a line of the accounts Secret, because a deleted account had that name: choose another name, \
+                 or run `account release` for it"
             );
             continue;
         }

@@ -61,8 +61,8 @@ impl Accounts {
         match entries.iter().filter(|(_, value)| *value >= Affiliation::Member).count() {
             0 => String::new(),
             count => format!(
-                "{WARNING_LABEL}This username is already a member of {count} room{}, perhaps through a deleted account. \
-                 For a different person, choose another username, or first run `erase {user}`.",
+                "{WARNING_LABEL}This username is already a member of {count} room{}. If that was meant for a different \
+                 person, choose another username, or run `account delete {user}` and `account release {user}`.",
                 if count == 1 { "" } else { "s" }
             ),
         }

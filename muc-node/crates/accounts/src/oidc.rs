@@ -16,6 +16,7 @@ use warren_store::accounts::{AccountKind, AccountRow, Transaction};
 
 use self::name::account_name;
 pub use self::refresh::{Backoff, DueRefresh, Refresh, TokenFate};
+use super::deletion::check_unreserved;
 use super::manage::{check_group_count, display_name};
 use super::{Account, Accounts, Error, Result, check_active, credentials, existing, parse_name};
 
@@ -149,15 +150,18 @@ fn checked_subject(subject: &str) -> Result<&str> {
 /// The account for the first login of a subject: a new one, or one that an administrator has unlinked.
 fn unclaimed_account(tx: &mut Transaction<'_>, name: String, salt: (Vec<u8>, u64)) -> Result<AccountRow> {
     match tx.account(&name)? {
-        None => Ok(AccountRow::new(name, AccountKind::Oidc, salt, clock::wall())),
+        None => {
+            check_unreserved(tx, &name)?;
+            Ok(AccountRow::new(name, AccountKind::Oidc, salt, clock::wall()))
+        }
         Some(row) if row.kind == AccountKind::Oidc && row.subject.is_none() => Ok(row),
         Some(row) if row.kind == AccountKind::Oidc => Err(Error::Conflict(format!(
             "the name {name} belongs to another account of the login provider: if that was you, ask the service's \
              administrator to run `account unlink` for it"
         ))),
         Some(_) => Err(Error::Conflict(format!(
-            "the name {name} belongs to another account: ask the service's administrator to delete that account, or to \
-             change your user name"
+            "the name {name} belongs to another account: ask the service's administrator to delete that account and \
+             release its name, or to change your user name"
         ))),
     }
 }

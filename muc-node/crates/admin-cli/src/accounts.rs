@@ -47,10 +47,13 @@ pub async fn account(command: &AccountCommand, service: &dyn Service, console: &
         AccountCommand::Delete { user: UserArgs { name: user, output }, yes } => {
             if !yes {
                 console.confirm(&format!(
-                    "Deleting {user} permanently deletes its credentials and data, and frees its name for another user."
+                    "Deleting {user} permanently deletes its credentials and data, and ends its memberships."
                 ))?;
             }
             (AccountRequest::Delete { user }, output)
+        }
+        AccountCommand::Release { user: UserArgs { name: user, output }, force } => {
+            (AccountRequest::Release { user, force }, output)
         }
     };
     apply(Request::Accounts(request), output, service, console).await

@@ -93,10 +93,17 @@ pub enum AccountRequest {
         /// The account.
         user: String,
     },
-    /// Deletes an account with its credentials and data.
+    /// Deletes an account with its credentials, data and memberships, and reserves its name.
     Delete {
         /// The account.
         user: String,
+    },
+    /// Lets a new account have the name of a deleted one.
+    Release {
+        /// The deleted account.
+        user: String,
+        /// Whether to proceed although another site may still list it as a member.
+        force: bool,
     },
     /// Lists an account's app passwords, one `AppPassword` each.
     AppPasswords {
@@ -171,6 +178,7 @@ impl AccountRequest {
             Self::Enable { .. } => "account enable",
             Self::Unlink { .. } => "account unlink",
             Self::Delete { .. } => "account delete",
+            Self::Release { .. } => "account release",
             Self::AppPasswords { .. } => "app-password list",
             Self::CreateAppPassword { .. } => "app-password create",
             Self::RevokeAppPassword { .. } => "app-password revoke",

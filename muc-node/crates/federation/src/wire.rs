@@ -5,6 +5,7 @@
 mod announcement;
 mod control;
 pub mod conversation;
+mod departure;
 mod erasure;
 mod extensions;
 mod mention;
@@ -27,6 +28,7 @@ use crate::{Gap, OccupantDiff, OccupantSketch, Restriction, Sketch, Version};
 
 pub use announcement::{Announcement, Known, Topic};
 pub use control::{BanSignal, Control, EarlyReceipt, EarlySignal, Outcome, Resumed, StandbySignal, Unheard};
+pub use departure::DepartureSignal;
 pub use erasure::{EraseSignal, SiteState, SiteStates};
 pub use extensions::{EarlyOffer, Extensions, SummaryOffer};
 pub use mention::{MAX_MENTIONS, Mention, range_of};

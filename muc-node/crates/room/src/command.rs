@@ -42,6 +42,10 @@ pub enum RoomCommand {
     /// Performs one step of erasing a user's data from the room. Results in [`Response::Erasing`] or
     /// [`Response::Erased`].
     Erase(Box<EraseStep>),
+    /// Ends the membership of one of this site's deleted accounts, and asks the other sites to.
+    BeginDeparture(BareJid),
+    /// Stops waiting for the other sites to confirm [`Self::BeginDeparture`].
+    AbandonDeparture(BareJid),
     /// Sends a message as one of the room's webhooks. Results in [`Response::Posted`].
     Post(Post),
     /// Looks up the message with this stanza id, or the newest one from this site. Results in [`Response::Delivery`].

@@ -47,6 +47,7 @@ pub use feature::{
     non_occupant_error,
 };
 pub use federation::presence::rejection;
+pub use federation::removal::{departure_concerns, unconfirmed_departure};
 pub use federation::repair::{
     awaits_recovered_room, holding, is_on_former_hub, lost_source, recreated_config, request_for_offer,
     revives_destroyed_room,

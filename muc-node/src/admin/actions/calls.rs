@@ -77,6 +77,14 @@ pub(super) fn erase(step: Box<EraseStep>) -> RoomCall<Erasure> {
     Call { command: RoomCommand::Erase(step), decode }
 }
 
+pub(super) fn begin_departure(user: &BareJid) -> RoomCall<Impact> {
+    change(RoomCommand::BeginDeparture(user.clone()))
+}
+
+pub(super) fn abandon_departure(user: &BareJid) -> RoomCall<Impact> {
+    change(RoomCommand::AbandonDeparture(user.clone()))
+}
+
 pub(super) fn post(post: Post) -> RoomCall<PostOutcome> {
     let decode = |response| if let Response::Posted(outcome) = response { Some(outcome) } else { None };
     Call { command: RoomCommand::Post(post), decode }

@@ -14,7 +14,7 @@ use warren_room::search::fold_name;
 
 use super::{Context, Sink};
 use crate::accounts::{self, AccountKind, AccountLinkRow, Accounts, LinkPurpose, LinkTerms, Token};
-use crate::admin::actions::webhooks;
+use crate::admin::actions::{departure, webhooks};
 
 const PAGE_SIZE: usize = 500;
 
@@ -70,17 +70,8 @@ pub(super) async fn handle(
             accounts.unlink(&user).await?,
             format!("The next login with the name {user} takes over the account. Its app passwords are revoked."),
         ),
-        AccountRequest::Delete { user } => {
-            let accounts::Account { jid, kind, .. } = accounts.delete(&user).await?;
-            let mut message = format!(
-                "Deleted the account {jid}. Rooms keep its messages and the affiliations that name it, which a new \
-                 account of that name would get: `erase` removes them. Its private conversations have ended."
-            );
-            if kind == AccountKind::Oidc {
-                message.push_str(" The user's next login through the identity provider creates the account again.");
-            }
-            (true, message)
-        }
+        AccountRequest::Delete { user } => (true, departure::delete(context, &user).await?),
+        AccountRequest::Release { user, force } => (true, departure::release(context, &user, force).await?),
         AccountRequest::AppPasswords { user } => {
             for accounts::AppPassword { id, label, created_at, last_used_at } in accounts.app_passwords(&user).await? {
                 let (created, last_used) = (timestamp(created_at), last_used_at.map(timestamp));

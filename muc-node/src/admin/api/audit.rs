@@ -163,6 +163,7 @@ impl<'a> Arguments<'a> {
                 | AccountRequest::Disable { user }
                 | AccountRequest::Enable { user }
                 | AccountRequest::Delete { user }
+                | AccountRequest::Release { user, .. }
                 | AccountRequest::Unlink { user }
                 | AccountRequest::AppPasswords { user } => Self { account: Some(user), ..none },
                 AccountRequest::CreateAppPassword { user, label } => {

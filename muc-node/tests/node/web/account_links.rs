@@ -172,7 +172,7 @@ async fn reset_link_ends_with_a_later_decision_about_its_account() {
         &["account revoke-link ID"],
         &["account set-password bob"],
         &["account disable bob", "account enable bob"],
-        &["account delete bob --yes", "account add bob"],
+        &["account delete bob --yes", "account release bob", "account add bob"],
         &["erase bob@example.test --yes"],
     ] {
         let link = link_in(&site.ok("account reset bob").await);

@@ -247,7 +247,10 @@ async fn invitation_names_a_damaged_link_a_lookalike_and_inherited_memberships()
     sam.send(&format!("<iq type='set' id='configure' to='{room}'>{query}</iq>")).await.unwrap();
     assert!(sam.skip_to("'configure'").await.contains("type='result'"));
     site.ok("account delete sam --yes").await;
-    assert!(invite("user=sam").await.body.contains("already a member of 1 room"));
+    assert!(invite("user=sam").await.body.contains("the name sam is reserved"));
+    site.ok("account release sam").await;
+    let page = invite("user=sam").await.body;
+    assert!(page.contains("/join/") && !page.contains("already a member"), "{page}");
 }
 
 #[tokio::test]

@@ -441,3 +441,23 @@ async fn deleted_account_loses_its_sessions_and_groups_on_other_nodes() {
     node.expect("the account was deleted").await;
     node.await_members(&sre(), &["bob"]).await;
 }
+
+#[tokio::test]
+async fn deleted_accounts_name_is_reserved_for_every_kind_of_account_until_it_is_released() {
+    let site = Site::new();
+    let node = site.node();
+    let accounts = &node.accounts;
+    accounts.oidc_login(oidc("1", "ann")).await.unwrap();
+    let ann = accounts.delete("ann").await.unwrap();
+    let is_reserved = |error: Option<Error>| matches!(error, Some(Error::Conflict(why)) if why.contains("reserved"));
+    assert!(is_reserved(accounts.add("Ann", hash("secret"), [].into()).await.err()));
+    for subject in ["1", "2"] {
+        assert!(is_reserved(accounts.oidc_login(oidc(subject, "ann")).await.err()));
+    }
+    let declared = DeclaredAccount { groups: [].into(), scram: hash("secret") };
+    site.configure(|settings| settings.clients.accounts = [("ann".into(), declared)].into());
+    assert!(accounts.list(String::new(), 9).await.unwrap().is_empty());
+
+    accounts.release(&ann).await.unwrap();
+    assert_eq!(accounts.get("ann").await.unwrap().0.kind, AccountKind::Declared);
+}

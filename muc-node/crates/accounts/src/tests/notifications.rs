@@ -219,7 +219,7 @@ async fn subscription_and_topic_end_with_the_credentials() {
             }
             "erase" => assert!(accounts.erase(&ann.jid, false).await.unwrap().is_some()),
             _ => {
-                accounts.delete("ann").await.unwrap();
+                accounts.release(&accounts.delete("ann").await.unwrap()).await.unwrap();
                 node.add("ann", &[]).await;
             }
         }

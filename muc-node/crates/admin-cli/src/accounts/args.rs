@@ -80,13 +80,21 @@ pub enum AccountCommand {
     Enable(UserArgs),
     /// Let the next company login with this name take over the account; ends its logins
     Unlink(UserArgs),
-    /// Delete an account with its credentials, bookmarks and profile
+    /// Delete an account with its data and memberships; its name stays reserved
     Delete {
         #[command(flatten)]
         user: UserArgs,
         /// Do not ask for confirmation
         #[arg(long, short)]
         yes: bool,
+    },
+    /// Let a new account have the name of a deleted one
+    Release {
+        #[command(flatten)]
+        user: UserArgs,
+        /// Proceed although another site has not confirmed that the memberships have ended
+        #[arg(long)]
+        force: bool,
     },
     /// Print a line for the accounts Secret, with the password hashed; needs no node
     ///

@@ -9,6 +9,7 @@ use warren_xmpp::broadcast::Precedence;
 use warren_xmpp::{ChildRef, El, ns};
 
 use super::announcement::{Announcement, Known};
+use super::departure::DepartureSignal;
 use super::erasure::EraseSignal;
 use super::read_session;
 use crate::files::Signal as FileSignal;
@@ -47,6 +48,7 @@ pub enum Control {
     Announcement(Announcement, Option<Version>),
     Known(Known),
     Erase(EraseSignal),
+    Departure(DepartureSignal),
     EarlyReceipt(EarlyReceipt),
     Status(Box<StatusSignal>),
     Unheard(Unheard),
@@ -110,6 +112,7 @@ impl Control {
             ("probe" | "ready", ns::WARREN_FMUC) => Self::Standby(StandbySignal::parse(child)?),
             ("known", ns::WARREN_FMUC) => Self::Known(Known::parse(child)?),
             ("erase" | "erased", ns::WARREN_FMUC) => Self::Erase(EraseSignal::parse(child)?),
+            ("depart" | "departed", ns::WARREN_FMUC) => Self::Departure(DepartureSignal::parse(child)?),
             ("early", ns::WARREN_FMUC) => Self::EarlyReceipt(EarlyReceipt::parse(child)?),
             ("locate" | "located", ns::WARREN_FMUC) => Self::Status(Box::new(StatusSignal::parse(child)?)),
             ("unheard", ns::WARREN_FMUC) => Self::Unheard(Unheard::parse(child)?),

@@ -62,6 +62,8 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
         | RoomCommand::Bans
         | RoomCommand::Unban(_)
         | RoomCommand::Erase(_)
+        | RoomCommand::BeginDeparture(_)
+        | RoomCommand::AbandonDeparture(_)
         | RoomCommand::FetchFile(_)
         | RoomCommand::MayRead(_)
         | RoomCommand::Audit(_)

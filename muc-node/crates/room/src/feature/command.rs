@@ -35,6 +35,13 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
         RoomCommand::MayRead(user) => Response::MayRead(admit_download(room, user)),
         RoomCommand::Audit(domain) => Response::Done(room.federation().repair().audit_now(domain)),
         RoomCommand::Erase(step) => erase::run(room, step)?,
+        RoomCommand::BeginDeparture(user) => {
+            Response::Done(Impact::on_room(room.federation().removal().begin_departure(user), 0))
+        }
+        RoomCommand::AbandonDeparture(user) => {
+            room.federation().removal().abandon_departure(user);
+            Response::Done(Impact::default())
+        }
         RoomCommand::AddWebhook(name, webhook) => Response::Done(webhook::add(room, name, webhook)?),
         RoomCommand::RevokeWebhook(name) => Response::Done(webhook::revoke(room, name)?),
         RoomCommand::Post(post) => Response::Posted(webhook::post(room, post)?),

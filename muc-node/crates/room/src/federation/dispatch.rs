@@ -85,6 +85,7 @@ impl<'a> Federation<'a> {
     /// Offers a stanza to the parts that handle it even without a peering, and then handles it if it is from a peer.
     /// Returns false if it is a user's stanza.
     pub(crate) fn intercept(&mut self, stanza: &Stanza, from: &Jid) -> bool {
+        self.room.removal().note_missing_room(stanza, from);
         if self.room.repair().intercept_for_repair(stanza, from)
             || self.room.conversation().intercept_for_conversation(stanza, from)
             || self.room.sharing().handle_sharing_error(stanza, from)
@@ -246,6 +247,7 @@ impl<'a> Federation<'a> {
             Control::Standby(signal) => self.room.joins().handle_standby_signal(peer, signal),
             Control::Known(known) => self.room.announcements().handle_known(peer, *known),
             Control::Erase(signal) => self.room.erasures().handle_erase_signal(peer, signal, fmuc.p.as_deref()),
+            Control::Departure(signal) => self.room.removal().handle_departure_signal(peer, signal),
             Control::EarlyReceipt(receipt) => {
                 self.room.sender().sequence().handle_early_receipt(peer, &receipt.id, receipt.is_stored);
             }

@@ -12,7 +12,7 @@ use warren_model::{RecordRow, RoomInstance, Seq};
 
 use super::files::Transfers;
 use super::join::Announcements;
-use super::removal::Erasures;
+use super::removal::{Departures, Erasures};
 use super::repair::Repairs;
 use super::sharing::Offers;
 use super::status::DeliveryStatus;
@@ -52,6 +52,7 @@ pub(crate) struct PeerFeatures {
     pub(super) status: DeliveryStatus,
     pub(super) transfers: Transfers,
     pub(super) erasures: Erasures,
+    pub(super) departures: Departures,
     pub(super) repairs: Repairs,
     pub(super) announcements: Announcements,
     pub(crate) offers: Offers,
@@ -63,6 +64,7 @@ impl PeerFeatures {
             status: DeliveryStatus::restore(records),
             transfers: Transfers::restore(records),
             erasures: Erasures::restore(records),
+            departures: Departures::restore(records),
             repairs: Repairs::restore(records),
             announcements: Announcements::default(),
             offers: Offers::restore(records),
@@ -74,6 +76,7 @@ impl PeerFeatures {
             self.status.deadline(),
             self.transfers.deadline(),
             self.erasures.deadline(),
+            self.departures.deadline(),
             self.repairs.deadline(),
             self.announcements.deadline(),
             self.offers.deadline(),
@@ -93,6 +96,6 @@ impl PeerFeatures {
 
     /// Whether a feature has work that must continue after a restart, even in an empty room.
     pub(super) fn is_busy(&self) -> bool {
-        self.transfers.is_busy() || self.erasures.is_busy() || self.repairs.is_busy()
+        self.transfers.is_busy() || self.erasures.is_busy() || self.departures.is_busy() || self.repairs.is_busy()
     }
 }

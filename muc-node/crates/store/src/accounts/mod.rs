@@ -19,6 +19,7 @@ mod networks;
 mod people;
 mod positions;
 mod read;
+pub(crate) mod reserved;
 mod rooms;
 mod rows;
 mod subscriptions;

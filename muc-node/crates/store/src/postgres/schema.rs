@@ -85,6 +85,7 @@ const STEPS: &[Step] = &[
         r"position('\x69726574726163746564'::bytea IN payload) > 0 AND position('\x67636f6e74656e7440'::bytea IN payload) = 0",
         "''::bytea"
     ),
+    Step::new("reserve the names of deleted accounts", crate::accounts::reserved::TABLE),
 ];
 
 fn latest_schema() -> u32 {

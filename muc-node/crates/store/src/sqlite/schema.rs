@@ -73,6 +73,7 @@ const STEPS: &[Step] = &[
         "instr(payload, x'69726574726163746564') > 0 AND instr(payload, x'67636f6e74656e7440') = 0",
         "x''"
     ),
+    Step::new("reserve the names of deleted accounts", crate::accounts::reserved::TABLE),
 ];
 
 /// Returns the schema version after all `STEPS`.

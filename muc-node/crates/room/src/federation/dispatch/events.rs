@@ -121,6 +121,7 @@ impl Federation<'_> {
         self.room.status().on_peer_event(event);
         self.room.files().on_peer_event(event);
         self.room.erasures().on_peer_event(event);
+        self.room.peer_features.departures.on_peer_event(event);
         self.room.peer_features.repairs.on_peer_event(event);
         self.room.announcements().on_peer_event(event);
     }
@@ -139,6 +140,7 @@ impl Federation<'_> {
         self.room.joins().maintain_standby();
         self.room.joins().maintain_equal_sites();
         self.room.removal().continue_erasures();
+        self.room.removal().continue_departures();
         if self.room.federation.has_peers() {
             self.room.federation.lineage.on_peering(&self.room.info, &mut self.room.outbox);
         }

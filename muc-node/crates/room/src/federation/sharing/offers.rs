@@ -44,6 +44,16 @@ impl Offers {
         offers.any(|(_, offer)| offer.is_followed) && self.copy_at(domain).is_none()
     }
 
+    /// Whether `peer` is a copy, which takes its members from this room.
+    pub(in crate::federation) fn is_followed_by(&self, peer: &BareJid) -> bool {
+        self.by_copy.get(peer).is_some_and(|offer| offer.is_followed)
+    }
+
+    /// Whether no offer or withdrawal waits for the confirmation of `peer`.
+    pub(in crate::federation) fn is_settled_with(&self, peer: &BareJid) -> bool {
+        self.by_copy.get(peer).is_none_or(|offer| offer.state.is_acknowledged())
+    }
+
     pub(in crate::federation) fn restore(rows: &[RecordRow]) -> Self {
         Self {
             by_copy: Offer::restore(rows).collect(),
