@@ -217,6 +217,10 @@ pub struct OidcSpec {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[schemars(schema_with = "labels")]
     pub required_claims: BTreeMap<String, String>,
+    /// Admits all users of a provider at which anybody can register, such as Google or gitlab.com. Such a provider needs
+    /// this field, `allowedGroups` or `requiredClaims`. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub admit_anyone: Option<bool>,
     /// How often each user's account and groups are checked with the provider. 1s to 24h. Default 5m.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub refresh_interval: Option<DurationText>,

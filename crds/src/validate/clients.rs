@@ -180,7 +180,7 @@ fn oidc(spec: &OidcSpec, ns: &str, secrets: &Secrets, finding: &mut Findings) ->
         let message = format!("{name:?} is not a group name");
         finding.refuse(field(&format!("allowedGroups[{i}]")), Reason::InvalidObject, message, GROUP_NAME_REMEDY);
     }
-    OidcConfig {
+    let config = OidcConfig {
         client_secret: (spec.client_secret_ref.as_ref())
             .and_then(|reference| secrets.resolve(ns, &field("clientSecretRef"), reference, finding)),
         ca: (spec.ca_secret_ref.as_ref())
@@ -190,6 +190,7 @@ fn oidc(spec: &OidcSpec, ns: &str, secrets: &Secrets, finding: &mut Findings) ->
         scopes,
         allowed_groups: spec.allowed_groups.iter().cloned().collect(),
         required_claims: spec.required_claims.clone(),
+        admit_anyone: spec.admit_anyone.unwrap_or_default(),
         refresh_interval: duration(
             &field("refreshInterval"),
             spec.refresh_interval.as_ref(),
@@ -205,7 +206,14 @@ fn oidc(spec: &OidcSpec, ns: &str, secrets: &Secrets, finding: &mut Findings) ->
             finding,
         ),
         ..default
+    };
+    if config.lacks_restriction() {
+        let message = "anybody can register at this provider, and would get an account on this service";
+        let remedy = "name your organisation in allowedGroups or requiredClaims, such as {hd: example.org} for Google, \
+                      or set admitAnyone: true";
+        finding.refuse(field("issuer"), Reason::InvalidObject, message, remedy);
     }
+    config
 }
 
 fn is_valid_issuer(url: &Url) -> bool {

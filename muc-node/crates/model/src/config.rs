@@ -7,6 +7,7 @@ mod equal_sites;
 mod federation;
 mod files;
 mod notifications;
+mod public_providers;
 mod room;
 mod service;
 mod urgent;

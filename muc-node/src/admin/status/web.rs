@@ -190,12 +190,12 @@ fn diagnose_login(login: &LoginProblems, findings: &mut Vec<Finding>) {
             "Check the provider and its user directory, and allowedGroups and requiredClaims. The log has each cause.",
         ));
     }
-    if login.is_open_to_public {
+    if login.lacks_restriction {
         findings.push(Finding::warning(
             Reason::LoginUnrestricted,
             "oidc",
-            "anybody can register at the login provider, and then get an account on this service",
-            "Set allowedGroups or requiredClaims in spec.clients.oidc.",
+            "company logins are refused, because anybody can register at the login provider",
+            "Set allowedGroups, requiredClaims or admitAnyone in spec.clients.oidc.",
         ));
     }
     if let Some(cause) = &login.missing_groups {

@@ -187,6 +187,9 @@ pub struct OidcConfig {
     /// Only users who have each of these claims, with the given value, may log in.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub required_claims: BTreeMap<String, String>,
+    /// The manifest has chosen to admit all users of a provider at which anybody can register.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub admit_anyone: bool,
     /// How often each user's account and groups are checked with the provider.
     pub refresh_interval: Duration,
     /// How long logins stay valid while the provider is unreachable.
@@ -206,6 +209,7 @@ impl OidcConfig {
             scopes: ["openid", "profile", "offline_access"].map(str::to_owned).into(),
             allowed_groups: BTreeSet::new(),
             required_claims: BTreeMap::new(),
+            admit_anyone: false,
             refresh_interval: Duration::from_mins(5),
             outage_grace: Duration::from_hours(1),
         }
@@ -225,6 +229,7 @@ impl fmt::Debug for OidcConfig {
             .field("scopes", &self.scopes)
             .field("allowed_groups", &self.allowed_groups)
             .field("required_claims", &self.required_claims)
+            .field("admit_anyone", &self.admit_anyone)
             .field("refresh_interval", &self.refresh_interval)
             .field("outage_grace", &self.outage_grace)
             .finish()

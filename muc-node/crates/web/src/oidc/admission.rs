@@ -5,24 +5,12 @@ use warren_model::OidcConfig;
 
 use super::claims::Claims;
 
-/// The issuers at which anybody can register. The last one is Microsoft's tenant for personal accounts.
-const PUBLIC_ISSUERS: [&str; 6] = [
-    "https://accounts.google.com",
-    "https://appleid.apple.com",
-    "https://codeberg.org",
-    "https://gitlab.com",
-    "https://orcid.org",
-    "https://login.microsoftonline.com/9188040d-6c67-4c5b-b112-36a304b66dad/v2.0",
-];
-
-pub(super) fn is_open_to_public(config: &OidcConfig) -> bool {
-    PUBLIC_ISSUERS.contains(&config.issuer.trim_end_matches('/'))
-        && config.allowed_groups.is_empty()
-        && config.required_claims.is_empty()
-}
-
 /// Checks `allowedGroups` and `requiredClaims`. The error is meant for the log, because it describes the configuration.
 pub(super) fn check(config: &OidcConfig, claims: &Claims, groups: &[String]) -> Result<(), String> {
+    // The store can hold such a configuration from before it was refused.
+    if config.lacks_restriction() {
+        return Err("anybody can register at the provider, and spec.clients.oidc has no restriction".to_owned());
+    }
     if !config.allowed_groups.is_empty() && !groups.iter().any(|group| config.allowed_groups.contains(group)) {
         return Err("the user is in none of the allowedGroups".to_owned());
     }
@@ -68,11 +56,9 @@ mod tests {
     }
 
     #[test]
-    fn public_provider_is_open_until_a_restriction_is_set() {
-        assert!(!is_open_to_public(&OidcConfig::new("https://gitlab.example.org", "chat")));
+    fn stored_public_provider_admits_nobody_until_the_manifest_chooses() {
         let open = OidcConfig::new("https://gitlab.com", "chat");
-        assert!(is_open_to_public(&open));
-        assert!(!is_open_to_public(&OidcConfig { allowed_groups: ["staff".into()].into(), ..open.clone() }));
-        assert!(!is_open_to_public(&OidcConfig { required_claims: [("a".into(), "b".into())].into(), ..open }));
+        assert!(check(&open, &Claims::of_subject("1"), &[]).is_err());
+        assert!(check(&OidcConfig { admit_anyone: true, ..open }, &Claims::of_subject("1"), &[]).is_ok());
     }
 }

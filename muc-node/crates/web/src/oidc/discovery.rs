@@ -112,11 +112,11 @@ impl Discovered {
     pub async fn fetch(config: &OidcConfig, http: &Http) -> anyhow::Result<Self> {
         let issuer = &config.issuer;
         let url = Url::parse(&format!("{}/.well-known/openid-configuration", issuer.trim_end_matches('/')))?;
-        let metadata: Metadata = http.get_json(&url, None).await?;
+        let metadata: Metadata = http.get_json(&url).await?;
         ensure!(metadata.issuer == *issuer, "the provider's issuer is {}, and not {issuer}", metadata.issuer);
         let scheme = metadata.authorization_endpoint.url().scheme();
         ensure!(scheme == "https" || scheme == url.scheme(), "the provider's authorization endpoint is not HTTPS");
-        let keys = http.get_json(&metadata.jwks_uri, None).await?;
+        let keys = http.get_json(&metadata.jwks_uri).await?;
 
         let supports = |method| metadata.token_endpoint_auth_methods_supported.iter().any(|listed| listed == method);
         let only_post = supports("client_secret_post") && !supports("client_secret_basic");

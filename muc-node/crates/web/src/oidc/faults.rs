@@ -18,7 +18,7 @@ pub struct LoginProblems {
     /// Whether the provider rejects the refresh tokens of so many users that it is probably faulty.
     pub has_rejection_wave: bool,
     /// Whether anybody can register at the provider, and then log in.
-    pub is_open_to_public: bool,
+    pub lacks_restriction: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -35,14 +35,18 @@ impl Http {
         self.retry_at().saturating_duration_since(Instant::now())
     }
 
-    pub async fn get_json<T: DeserializeOwned>(&self, url: &Url, access_token: Option<&str>) -> anyhow::Result<T> {
-        let mut request = hyper::Request::get(url.as_str()).header(ACCEPT, "application/json");
-        if let Some(token) = access_token {
-            request = request.header(AUTHORIZATION, format!("Bearer {token}"));
-        }
+    pub async fn get_json<T: DeserializeOwned>(&self, url: &Url) -> anyhow::Result<T> {
+        parse_json(url, &self.send(json_request(url).body(Vec::new())?).await?)
+    }
+
+    /// Returns `None` if the endpoint refuses the access token (RFC 6750 section 3.1).
+    pub async fn get_protected_json<T: DeserializeOwned>(&self, url: &Url, token: &str) -> anyhow::Result<Option<T>> {
+        let request = json_request(url).header(AUTHORIZATION, format!("Bearer {token}"));
         let response = self.send(request.body(Vec::new())?).await?;
-        ensure!(response.status().is_success(), "{url} responded with {}", response.status());
-        serde_json::from_slice(response.body()).with_context(|| format!("{url} sent an unexpected response"))
+        match response.status() {
+            StatusCode::BAD_REQUEST | StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => Ok(None),
+            _ => parse_json(url, &response).map(Some),
+        }
     }
 
     async fn send(&self, request: HttpRequest) -> anyhow::Result<HttpResponse> {
@@ -60,6 +64,15 @@ impl Http {
     fn retry_at(&self) -> MutexGuard<'_, Instant> {
         self.retry_at.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+fn json_request(url: &Url) -> hyper::http::request::Builder {
+    hyper::Request::get(url.as_str()).header(ACCEPT, "application/json")
+}
+
+fn parse_json<T: DeserializeOwned>(url: &Url, response: &HttpResponse) -> anyhow::Result<T> {
+    ensure!(response.status().is_success(), "{url} responded with {}", response.status());
+    serde_json::from_slice(response.body()).with_context(|| format!("{url} sent an unexpected response"))
 }
 
 /// Interprets error responses itself, because the library's errors lack the status code.

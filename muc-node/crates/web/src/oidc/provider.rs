@@ -12,13 +12,13 @@ use oauth2::{
 use tokio::sync::Semaphore;
 use warren_model::OidcConfig;
 
+use super::Attempt;
 use super::claims::Claims;
 use super::discovery::{Discovered, OfflineAccess, Tokens};
 use super::error::{Error, is_about_client};
 use super::faults::{Fault, Faults, LoginProblems};
 use super::http::Http;
 use super::id_token::{Expected, Invalid};
-use super::{Attempt, admission};
 
 /// Anybody can request the callback, so this limits the load that a flood can put on the provider.
 const MAX_CONCURRENT_LOGINS: usize = 32;
@@ -83,7 +83,7 @@ impl Provider {
             refused_login: self.faults.get(Fault::RefusedLogin),
             missing_groups: self.faults.get(Fault::MissingGroups),
             has_rejection_wave,
-            is_open_to_public: admission::is_open_to_public(&self.config),
+            lacks_restriction: self.config.lacks_restriction(),
         }
     }
 
@@ -271,8 +271,12 @@ impl Provider {
 
     async fn add_user_info(&self, provider: &Discovered, tokens: &Tokens, claims: &mut Claims) -> anyhow::Result<()> {
         let Some(url) = &provider.userinfo else { return Ok(()) };
-        let user_info = self.http()?.get_json(url, Some(tokens.access_token().secret())).await?;
-        claims.merge(user_info).map_err(anyhow::Error::msg)
+        match self.http()?.get_protected_json(url, tokens.access_token().secret()).await? {
+            Some(user_info) => claims.merge(user_info).map_err(anyhow::Error::msg),
+            // The provider has just issued the token, so this is no outage. AD FS is reported to respond like that.
+            None if tokens.extra_fields().id_token.is_some() => Ok(()),
+            None => Err(anyhow!("the provider refreshes no ID token, and {url} refuses its access token")),
+        }
     }
 
     /// Tokens come only from the token endpoint, so no third party can force the keys to be fetched again.

@@ -66,6 +66,8 @@ pub struct State {
     pub users: HashMap<String, User>,
     /// While this is set, it is the response to every refresh.
     pub refresh_failure: Option<Failure>,
+    /// While this is set, it is the response of the UserInfo endpoint.
+    pub user_info_failure: Option<Failure>,
     /// The number of refresh requests.
     pub refreshes: usize,
     /// The number of logins at which the user was asked for consent.
@@ -260,6 +262,9 @@ impl Mock {
 
     fn user_info(&self, token: &str) -> Result<Value, Failure> {
         let state = self.state();
+        if let Some(failure) = state.user_info_failure {
+            return Err(failure);
+        }
         let grant = state.access_tokens.get(token).filter(|grant| state.users.contains_key(&grant.subject));
         Ok(self.claims(&state, grant.ok_or(failure(401, "invalid_token"))?, Place::UserInfo))
     }
@@ -296,6 +301,7 @@ impl Mock {
                 "groups" if groups.len() > self.profile.max_groups => {
                     claims["_claim_names"] = json!({"groups": "src1"});
                 }
+                "groups" if groups.is_empty() => {}
                 "groups" => claims[claim] = json!(groups),
                 "preferred_username" if !self.profile.username_has_domain => claims[claim] = json!(name),
                 "preferred_username" | "email" => claims[claim] = json!(format!("{name}@{domain}")),

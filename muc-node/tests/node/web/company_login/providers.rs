@@ -1,8 +1,8 @@
 //! Each provider with the settings of the guide, and the rules for who may log in under which name.
 
-use super::mock::Mock;
+use super::mock::{Mock, failure};
 use super::profiles::{DEX, ENTRA, GITLAB, GOOGLE, Profile};
-use super::{Settings, await_problem, command};
+use super::{Settings, await_problem, command, eventually};
 
 /// Logs a user in twice, changes the user's groups if the provider has any, and removes the user.
 async fn follow_a_user(profile: Profile) {
@@ -119,4 +119,21 @@ async fn recreated_user_takes_over_the_account_only_after_it_is_unlinked() {
     assert_eq!(mock.log_in(&site, "old").await.status, 409);
     let output = command(&site, &["account", "unlink", "ann"]).await;
     assert!(output.contains("does not log in through"), "{output}");
+}
+
+#[tokio::test]
+async fn id_token_decides_if_user_info_refuses_the_providers_own_token() {
+    let mock = Mock::start(ENTRA).await;
+    let site = mock.start_site(Settings::default()).await;
+    for status in [400, 401, 403] {
+        mock.state().user_info_failure = Some(failure(status, "invalid_token"));
+        mock.set_user("1", "bea", &["incident-team"]);
+        let bea = mock.member(&site, "1").await;
+        assert!(bea.account_page(&site).await.contains("incident-team"));
+        mock.set_user("1", "bea", &[]);
+        eventually("the loss of the group", async || !bea.account_page(&site).await.contains("incident-team")).await;
+        mock.member(&site, "1").await;
+    }
+    mock.state().user_info_failure = Some(failure(500, "server_error"));
+    assert_eq!(mock.log_in(&site, "1").await.status, 502, "an outage proves nothing about the groups");
 }

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use data_encoding::BASE64;
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
+use warren_testkit::site::{SERVICE_FILE, Site, manifest};
 
 use super::mock::Mock;
 use super::profiles::{ENTRA, Profile};
@@ -78,5 +79,38 @@ async fn requests_go_through_https_proxy_unless_no_proxy_lists_the_host() {
         let env = &[("HTTPS_PROXY", url.as_str()), ("NO_PROXY", no_proxy)];
         mock.member(&mock.start_site(Settings { env, ..Settings::default() }).await, "1").await;
         assert_eq!(tunnels.load(Ordering::Relaxed) > 0, uses_proxy, "NO_PROXY={no_proxy}");
+    }
+}
+
+#[tokio::test]
+async fn check_refuses_a_public_provider_until_the_manifest_chooses() {
+    let site = Site::empty("example.test").await;
+    // `check` contacts no provider.
+    let check = async |issuer: &str, more: &str| {
+        let spec = format!(
+            "domain: rooms.example.test, homeDomains: [example.test], clients: {{domain: example.test, \
+             publicUrl: 'https://chat.example.test', oidc: {{issuer: '{issuer}', clientId: chat, {more}}}}}"
+        );
+        site.write(SERVICE_FILE, &manifest("MucService", "chat", &spec));
+        site.run("check").await
+    };
+    for (issuer, more, is_refused) in [
+        ("https://accounts.google.com", "", true),
+        ("https://GitLab.com:443/", "", true),
+        ("https://login.microsoftonline.com/consumers/v2.0", "", true),
+        ("https://accounts.google.com", "requiredClaims: {email_verified: 'true'}", true),
+        ("https://accounts.google.com", "requiredClaims: {hd: example.test}", false),
+        ("https://gitlab.com", "allowedGroups: [acme]", false),
+        ("https://gitlab.com", "admitAnyone: true", false),
+        ("https://gitlab.com.example.test", "", false),
+        ("https://login.microsoftonline.com/a-tenant/v2.0", "", false),
+    ] {
+        let output = check(issuer, more).await;
+        let text = output.out + &output.err;
+        assert_eq!(
+            (output.code != 0, text.contains("admitAnyone")),
+            (is_refused, is_refused),
+            "{issuer} {more}: {text}"
+        );
     }
 }
