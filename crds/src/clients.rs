@@ -90,7 +90,7 @@ pub struct ClientsSpec {
     /// resumption. Default 60s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub resume_timeout: Option<DurationText>,
-    /// How long a browser stays logged in. 1m to 365d. Default 7d.
+    /// How long a browser stays logged in after its last use. 1m to 365d. Default 7d.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub session_lifetime: Option<DurationText>,
     /// How long users remain in their rooms after their node has stopped, or their connection was lost and cannot be

@@ -1,5 +1,6 @@
 //! Connects the accounts to the client listeners and to the event loop.
 
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -146,6 +147,10 @@ impl Host for NodeHost {
 
     fn report_omitted_bookmarks(&self, rooms: Vec<BareJid>) {
         self.health.observations().web().set_omitted_bookmarks(rooms);
+    }
+
+    fn report_lost_topics(&self, names: BTreeSet<String>) {
+        self.health.observations().web().set_lost_topics(names);
     }
 
     fn needs_versioned_positions(&self) -> bool {

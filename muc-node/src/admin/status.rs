@@ -154,6 +154,7 @@ impl Snapshot {
         findings.extend(observations.web.diagnose_passwords());
         if sample.clients.is_some() {
             findings.extend(observations.web.diagnose_bookmarks());
+            findings.extend(observations.web.diagnose_lost_topics());
             findings.extend(observations.web.diagnose_account_delay());
         }
         findings.extend(sample.clients.as_ref().and_then(|clients| observations.web.diagnose_web_client(clients)));

@@ -1,5 +1,6 @@
-//! Exports the stored data of a room, or of a user in all rooms.
+//! Exports the stored data of a room, or of a user in the accounts and in all rooms.
 
+mod account;
 pub(super) mod files;
 
 use std::collections::{BTreeMap, BTreeSet, btree_set};
@@ -19,13 +20,13 @@ use super::entry::Entry;
 use super::{Listing, domain, no_such_room, store_error};
 use crate::args::ensure_single_user;
 use crate::store::StoreUrl;
-use crate::store::queries::{Author, all_rooms, imported_occupant_id, load_room, next_page, uploads};
+use crate::store::queries::{self, Author, all_rooms, imported_occupant_id, load_room, next_page, uploads};
 
 /// The number of rooms between two progress reports.
 const PROGRESS_STEP_ROOMS: usize = 100;
 
-/// One line of the export. The record's `kind` field is `room`, `affiliation`, `hat` (XEP-0317), `file`, `data` or the
-/// kind of a log entry.
+/// One line of the export. The record's `kind` field is `room`, `affiliation`, `hat` (XEP-0317), `file`, `data`, the
+/// kind of a log entry, or one of those in [`account`].
 #[derive(Serialize)]
 struct Line<'a, T> {
     room: &'a BareJid,
@@ -40,6 +41,9 @@ struct RoomRecord {
     description: String,
     /// The user who created the room.
     by: Option<BareJid>,
+    /// The subject of a user's export, by which `restore` recognises one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    jid: Option<BareJid>,
 }
 
 #[derive(Serialize)]
@@ -104,9 +108,17 @@ impl Export {
         let domain = domain(store)?;
         let is_user = jid.domain().as_str() != &*domain;
         let rooms = if is_user { all_rooms(store, &domain).map_err(store_error)? } else { [jid.clone()].into() };
-        // An unposted upload has no room, so its records name the service's domain.
+        // An account and an unposted upload have no room, so their records name the service's domain.
         let mut queue = Queue::default();
         if is_user && let Ok(service) = BareJid::new(&domain) {
+            let clients = queries::service(store).map_err(store_error)?.and_then(|service| service.clients);
+            if let Some(name) = jid.node()
+                && clients.is_some_and(|clients| *clients.domain == *jid.domain().as_str())
+            {
+                let records = url.accounts().and_then(|mut db| account::records(&mut db, &service, jid, name.as_str()));
+                // One page each, because an avatar can be large.
+                records.map_err(store_error)?.into_iter().for_each(|record| queue.push_records(vec![record]));
+            }
             for file in uploads(store, jid).map_err(store_error)?.iter().filter(|file| file.room.is_none()) {
                 queue.push_file(&service, file);
             }
@@ -136,10 +148,11 @@ impl Export {
         let (config, keys) = (stored_config(&rows.room.config).unwrap_or_default(), Keys::of(&rows));
         let is_included = |user: &BareJid| !self.is_user || *user == self.subject;
         let mut records = Vec::new();
-        if !self.is_user {
+        let by = config.owners.user_created.as_ref().and_then(|creation| creation.by.clone());
+        if !self.is_user || by.as_ref() == Some(&self.subject) {
             let (title, description) = (config.title.clone(), config.description.clone());
-            let by = config.owners.user_created.as_ref().and_then(|creation| creation.by.clone());
-            records.push(line(&jid, RoomRecord { kind: "room", title, description, by }));
+            let user = self.is_user.then(|| self.subject.clone());
+            records.push(line(&jid, RoomRecord { kind: "room", title, description, by, jid: user }));
         }
         for row in rows.affiliations.into_iter().filter(|row| is_included(&row.jid)) {
             let AffiliationRow { jid: user, value, reason, nick, .. } = row;

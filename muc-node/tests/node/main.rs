@@ -23,6 +23,7 @@ mod file_relay;
 mod fleet_status;
 mod health;
 mod import;
+mod memberships;
 mod pairing;
 mod people;
 mod releases;

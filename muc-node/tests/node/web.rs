@@ -12,6 +12,7 @@ mod extensions;
 mod files;
 mod guest_links;
 mod listener;
+mod logins;
 mod push_services;
 mod readiness;
 mod site;

@@ -21,11 +21,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// two polls, so a service that has just started shows none yet.
 const MIN_READY_SECONDS: i64 = 10;
 /// The problems that another site or a push service can cause. They do not fail the test of this site.
-const REMOTE_PROBLEMS: [&str; 14] = [
+const REMOTE_PROBLEMS: [&str; 15] = [
     "CopyDetached",
     "DomainUnreachable",
     "JoinRefused",
     "MessagesMissing",
+    "NtfyTopicEnded",
     "OneWayStream",
     "PeerAuthenticationFailed",
     "PeerClockSkew",

@@ -120,6 +120,7 @@ fn is_intended(problem: &ServiceProblem) -> bool {
             | "InvitationExpired"
             | "RecoveryRunning"
             | "TooManyBookmarks"
+            | "NtfyTopicEnded"
             | "PushServiceFailing"
     ) && problem.severity == ProblemSeverity::Warning
 }

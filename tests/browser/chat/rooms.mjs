@@ -66,6 +66,28 @@ test("a private room is listed only for its members", async () => {
   await inspect(dave, "directory-private");
 });
 
+test("a member finds the room on every device, and answers on one", async () => {
+  const alice = await device("alice");
+  const laptop = await device("dave");
+  const room = await alice.create("Payroll", "private");
+  await alice.write(`/invite dave@${hq.domain}`);
+  await laptop.waitFor(".invitation", "alice invited you to Payroll");
+  const phone = await device("dave");
+  await phone.waitFor(".invitation", "You are a member of Payroll");
+  await inspect(phone, "membership");
+  await phone.press(".invitation button", "Join");
+  await phone.waitForRoom(room);
+  await laptop.waitFor(".sidebar a", "Payroll");
+  await laptop.waitForNo(".invitation");
+
+  await alice.create("Audit", "private");
+  await alice.write(`/invite dave@${hq.domain}`);
+  await laptop.waitFor(".invitation", "Audit");
+  const tablet = await device("dave");
+  await tablet.press(".invitation button", "Decline");
+  await laptop.waitForNo(".invitation");
+});
+
 test("an owner sets the topic and a password, silences, removes and bans, and deletes the room", async () => {
   const alice = await device("alice");
   const dave = await device("dave");

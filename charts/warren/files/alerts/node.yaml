@@ -322,6 +322,13 @@ groups:
     annotations:
       summary: Some rooms that users have added to everybody's list are omitted from it.
       runbook_url: docs/troubleshooting.md#toomanybookmarks
+  - alert: WarrenNtfyTopicEnded
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="NtfyTopicEnded"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: Somebody gets no more pages through ntfy, and has not set it up again.
+      runbook_url: docs/troubleshooting.md#ntfytopicended
 
   # ---- Pairing ----
   - alert: WarrenPeerRevoked

@@ -6,12 +6,14 @@ use data_encoding::BASE32_NOPAD;
 use sha2::{Digest, Sha256};
 use warren_model::UnixMs;
 use warren_os::clock;
-use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, CredentialRow, Transaction};
+use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, CredentialRow, SubscriptionRow, Transaction};
 
 use super::{Account, Accounts, Error, Result, Token, check_active, existing, parse_name, random, scram};
 
-/// A further login ends the account's oldest browser session.
+/// A further login ends another of the account's browser sessions: see [`make_room_for_session`].
 const MAX_BROWSER_SESSIONS: usize = 20;
+/// The longest time between two renewals by an open web client.
+const MAX_RENEWAL_INTERVAL: Duration = Duration::from_hours(1);
 const MAX_APP_PASSWORDS: usize = 20;
 const MAX_LABEL_CHARS: usize = 64;
 /// The length of a token, in every release.
@@ -128,20 +130,41 @@ impl Accounts {
         let session = self.hash_token(&row, CredentialKind::Session, &token).await?;
         let session =
             CredentialRow { label: browser.to_owned(), expires_at: Some(session.created_at.plus(lifetime)), ..session };
-        self.write(move |tx| {
+        let unsubscribed = self.write(move |tx| {
             // A change of the password ends only the sessions that exist by then.
             if let Some(id) = password_id
                 && !tx.credentials(&row.name)?.iter().any(|credential| credential.id == id)
             {
                 return Err(Error::NotAuthorized);
             }
-            let mut sessions = current_credentials(tx, &row, CredentialKind::Session)?;
-            sessions.truncate((sessions.len() + 1).saturating_sub(MAX_BROWSER_SESSIONS));
-            sessions.iter().try_for_each(|oldest| tx.delete_credential(oldest))?;
-            insert(tx, session)
-        })
-        .await?;
+            let unsubscribed = make_room_for_session(tx, &row)?;
+            insert(tx, session).map(|()| unsubscribed)
+        });
+        self.send_last_pushes(unsubscribed.await?)?;
         Ok(token)
+    }
+
+    /// Restarts the lifetime of a browser session that is in use. Returns when an open client should call again.
+    pub async fn renew_session(&self, token: &str) -> Result<Duration> {
+        let lifetime = self.current_settings()?.clients.session_lifetime;
+        let interval = MAX_RENEWAL_INTERVAL.min(lifetime / 4);
+        let now = clock::wall();
+        let is_due =
+            move |session: &CredentialRow| is_valid(session, now) && now.since(session.created_at) >= interval / 2;
+        let hash = token_hash(token);
+        let key = hash.clone();
+        if self.read(move |db| Ok(db.session(&key)?)).await?.as_ref().is_some_and(is_due) {
+            let renewal = self.write(move |tx| {
+                let Some(session) = tx.session(&hash)?.filter(is_due) else { return Ok(()) };
+                // Use does not count as an authentication.
+                let last_used_at = session.last_used_at.or(Some(session.created_at));
+                let expires_at = session.expires_at.map(|at| at.max(now.plus(lifetime)));
+                Ok(tx.put_credential(&CredentialRow { created_at: now, expires_at, last_used_at, ..session })?)
+            });
+            // A store that is full must not lock users out. The failure is logged.
+            drop(renewal.await);
+        }
+        Ok(interval)
     }
 
     /// The account of a browser session. `None` if the session has ended, or the account may not log in.
@@ -228,6 +251,23 @@ impl Accounts {
         })
         .await
     }
+}
+
+/// Ends the least recently used sessions, and first those without Web Push. Returns the subscriptions that have ended.
+fn make_room_for_session(tx: &mut Transaction<'_>, account: &AccountRow) -> Result<Vec<SubscriptionRow>> {
+    let mut sessions = current_credentials(tx, account, CredentialKind::Session)?;
+    let excess = (sessions.len() + 1).saturating_sub(MAX_BROWSER_SESSIONS);
+    if excess == 0 {
+        return Ok(Vec::new());
+    }
+    let now = clock::wall();
+    let mut subscriptions = tx.subscriptions(std::slice::from_ref(&account.name), UnixMs(0))?;
+    let is_subscribed = |session: &CredentialRow| subscriptions.iter().any(|row| row.session == session.id);
+    sessions.sort_by_key(|session| (is_valid(session, now), is_subscribed(session), session.created_at));
+    sessions.truncate(excess);
+    sessions.iter().try_for_each(|session| tx.delete_credential(session))?;
+    subscriptions.retain(|row| sessions.iter().any(|session| session.id == row.session));
+    Ok(subscriptions)
 }
 
 /// Lists the credentials of one kind. Fails if the account has been replaced, or has got a new password, since `row`

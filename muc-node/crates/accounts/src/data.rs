@@ -20,7 +20,9 @@ use super::credentials::is_valid;
 use super::online::Loaded;
 use super::pool::Pool;
 use super::queues::{Job, WRITE_COST};
-use super::{Accounts, Error, Result, address, check_active, existing, guests, inbox, name_of, parse_name, people};
+use super::{
+    Accounts, Error, Result, address, check_active, existing, guests, inbox, memberships, name_of, parse_name, people,
+};
 
 const MAX_GUEST_DATA_BYTES: usize = 64 << 10;
 /// An anonymous guest's data is held in memory.
@@ -392,6 +394,9 @@ pub(super) fn load_data(
     let mut data = data_of(db.items(&row.name, (!with_avatar).then(|| Collection::AvatarData.name()))?);
     for (room, title) in declared_bookmarks(db, row, settings)? {
         data.declare_bookmark(room, &title);
+    }
+    for (room, title) in memberships::rooms(db, row, settings)? {
+        data.declare_membership(room, &title);
     }
     Ok(data)
 }

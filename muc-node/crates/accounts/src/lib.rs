@@ -24,6 +24,7 @@ mod known_networks;
 mod links;
 mod login;
 mod manage;
+mod memberships;
 mod names;
 mod oidc;
 mod online;
@@ -83,6 +84,7 @@ pub use self::names::{WARNING_LABEL, derive_nick, suggest_username};
 pub use self::oidc::{Backoff, DueRefresh, OidcLogin, Refresh, TokenFate};
 use self::online::Online;
 use self::pool::Pool;
+pub use self::push::is_secret_item;
 pub use self::self_service::BrowserSession;
 use self::throttle::Throttle;
 pub use self::webhooks::{ListedWebhook, new_webhook_token};
@@ -237,6 +239,8 @@ pub trait Host: Send + Sync {
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str);
     /// Reports the rooms beyond [`MAX_BOOKMARKS_BY_USERS`], in place of the previous report.
     fn report_omitted_bookmarks(&self, rooms: Vec<BareJid>);
+    /// Reports the accounts of [`Accounts::has_lost_topic`], in place of the previous report.
+    fn report_lost_topics(&self, names: BTreeSet<String>);
     /// Passes the groups to this node's rooms.
     fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()>;
     /// Passes this site's people to the node, or `None` if the site no longer has accounts.

@@ -12,7 +12,7 @@ use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Snapshot, 
 use super::creators::end_links_of;
 use super::credentials::{self, new_credential};
 use super::deletion::{check_unreserved, is_reserved};
-use super::push::delete_topic;
+use super::push::revoke_topic;
 use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
 
 const MAX_GROUPS: usize = 1000;
@@ -63,7 +63,7 @@ pub(super) fn put_with_password(
     tx.delete_links_for(&row.name)?;
     end_links_of(tx, &row.name)?;
     credentials::revoke(tx, &row.name, |_| true)?;
-    delete_topic(tx, &row.name)?;
+    revoke_topic(tx, &row.name)?;
     credentials::insert(tx, new_credential(&row.name, CredentialKind::Password, scram::encode(password)))
 }
 
@@ -140,7 +140,7 @@ impl Accounts {
             if disabled {
                 tx.delete_links_for(&row.name)?;
                 end_links_of(tx, &row.name)?;
-                delete_topic(tx, &row.name)?;
+                revoke_topic(tx, &row.name)?;
             }
             credentials::revoke(tx, &row.name, |credential| disabled && credential.kind == CredentialKind::Session)
                 .map(drop)
@@ -217,7 +217,7 @@ pub(super) fn store_declared(tx: &mut Transaction<'_>, declared: &BTreeMap<Box<s
     for row in tx.accounts_of_kind(AccountKind::Declared)?.into_iter().filter(|row| !declared.contains_key(&*row.name))
     {
         credentials::revoke(tx, &row.name, |_| true)?;
-        delete_topic(tx, &row.name)?;
+        revoke_topic(tx, &row.name)?;
         tx.put_account(&mut AccountRow { kind: AccountKind::Local, groups: BTreeSet::new(), ..row })?;
     }
     for (name, DeclaredAccount { groups, scram: password }) in declared {

@@ -131,7 +131,7 @@ impl Accounts {
                 return Ok(false);
             }
             credentials::revoke(tx, &name, |_| true)?;
-            super::push::delete_topic(tx, &name)?;
+            super::push::revoke_topic(tx, &name)?;
             refresh::discard_token(tx, &mut row)?;
             tx.put_account(&mut row)?;
             Ok(true)

@@ -3,6 +3,7 @@
 
 mod choices;
 mod filter;
+mod lost_topics;
 mod pacing;
 mod seen;
 mod targets;
@@ -24,8 +25,10 @@ use warren_model::push::Push;
 use warren_os::clock;
 
 pub(super) use self::choices::follower_groups;
+pub(super) use self::lost_topics::{Losses, revoke_topic};
 use self::pacing::{COMBINING_PERIOD, Pacer};
-pub(super) use self::targets::{delete_topic, has_topic};
+pub(super) use self::targets::has_topic;
+pub use self::targets::is_secret_item;
 use super::{Account, Accounts, Error, Host, Result, address, name_of};
 
 /// The time that an occupant's client has for storing that its user has seen a message.

@@ -20,8 +20,8 @@ pub struct BrowserSession {
     pub id: u64,
     /// The kind of browser, or empty if that is unknown.
     pub browser: String,
-    /// When the user logged in.
-    pub created_at: UnixMs,
+    /// When the browser last used the session, to within an hour.
+    pub used_at: UnixMs,
     /// Whether this session has requested the list.
     pub is_current: bool,
 }
@@ -127,7 +127,7 @@ impl Accounts {
         let describe = |row: CredentialRow| BrowserSession {
             id: row.id,
             browser: row.label,
-            created_at: row.created_at,
+            used_at: row.created_at,
             is_current: row.token_hash == current,
         };
         Ok(rows.into_iter().rev().map(describe).collect())

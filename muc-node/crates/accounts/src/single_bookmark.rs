@@ -8,7 +8,7 @@ use warren_store::accounts::{AccountRow, Snapshot};
 use warren_xmpp::Stanza;
 
 use super::data::{declared_bookmarks, load_sizes, max_data_bytes, store_changes};
-use super::{Accounts, Result, existing, name_of};
+use super::{Accounts, Result, existing, memberships, name_of};
 
 /// A committed change of one bookmark.
 pub(super) struct ItemChange {
@@ -79,6 +79,9 @@ fn load(db: &mut Snapshot<'_>, row: &AccountRow, room: &BareJid, settings: &Clie
             data.declare_bookmark(room, &title);
         }
         data.retain_declared(room);
+    }
+    if let Some((room, title)) = memberships::rooms(db, row, settings)?.into_iter().find(|(listed, _)| listed == room) {
+        data.declare_membership(room, &title);
     }
     Ok(data)
 }

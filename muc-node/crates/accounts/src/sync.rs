@@ -14,7 +14,9 @@ use warren_store::accounts::{AccountRow, BookmarkedRoom, Meta, Snapshot};
 
 use super::data::omitted_bookmarks;
 use super::directory::Directory;
-use super::{Accounts, Error, Result, account_links, address, blocklists, creators, links, manage, people, push};
+use super::{
+    Accounts, Error, Result, account_links, address, blocklists, creators, links, manage, memberships, people, push,
+};
 
 /// The longest time for which a node acts on an outdated account while the store is reachable.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -37,6 +39,8 @@ pub(super) struct Progress {
     version: u64,
     last_deletion: u64,
     pub people: Option<Names>,
+    /// The enabled accounts whose ntfy topic has been revoked.
+    pub lost_topics: BTreeSet<String>,
 }
 
 impl Progress {
@@ -64,6 +68,7 @@ struct Follower {
     changed: HashSet<BareJid>,
     /// The connected accounts whose declared bookmarks may be outdated.
     outdated: Vec<BareJid>,
+    memberships: memberships::Watcher,
     bookmarked_rooms: Vec<BookmarkedRoom>,
     /// When to read `bookmarked_rooms` again, in monotonic time.
     bookmarks_due: Duration,
@@ -86,6 +91,7 @@ struct Changes {
     guest_groups: HashMap<u64, Group>,
     /// The [`Group::FollowersOf`] of the accounts among `rows`, by name.
     follower_groups: HashMap<String, Vec<Group>>,
+    losses: push::Losses,
     has_unsettled_links: bool,
     blocklists: blocklists::Update,
 }
@@ -100,6 +106,7 @@ pub(super) async fn follow_changes(accounts: Accounts) {
             if follower.progress.people.is_some() {
                 accounts.0.host.set_people(None).await;
             }
+            accounts.0.host.report_lost_topics(BTreeSet::new());
             follower = Follower::default();
             accounts.0.progress.send_replace(Progress::default());
             Ok(())
@@ -155,15 +162,17 @@ impl Follower {
         if people != self.progress.people {
             accounts.0.host.set_people(people.clone()).await;
         }
+        let lost_topics = self.follow_lost_topics(accounts, &changes, &settings).await;
         if let Some(lists) = changes.blocklists.apply(&mut self.blocklists, &settings.clients) {
             self.has_new_choices = !is_new;
             accounts.0.host.set_blocklists(lists).await;
         }
         let Meta { version, last_deletion, .. } = changes.meta;
-        self.progress = Progress { settings: Some(settings), version, last_deletion, people };
+        self.progress = Progress { settings: Some(settings), version, last_deletion, people, lost_topics };
         accounts.0.progress.send_replace(self.progress.clone());
 
         self.follow_bookmarked_rooms(accounts).await?;
+        self.changed.extend(self.memberships.poll(accounts).await?);
         self.changed.extend(self.outdated.drain(self.outdated.len().saturating_sub(RELOADS_PER_POLL)..));
         // An account stays in the set until it has been reloaded, so a failure loses no change.
         for account in self.changed.clone() {
@@ -171,6 +180,25 @@ impl Follower {
             self.changed.remove(&account);
         }
         Ok(())
+    }
+
+    async fn follow_lost_topics(
+        &self,
+        accounts: &Accounts,
+        changes: &Changes,
+        settings: &ClientSettings,
+    ) -> BTreeSet<String> {
+        // A failure has been logged, and the account's next change retries.
+        drop(accounts.announce_losses(&changes.losses).await);
+        let known = if changes.is_complete { BTreeSet::new() } else { self.progress.lost_topics.clone() };
+        let mut names = changes.losses.apply(known, &changes.rows, &changes.deleted);
+        if settings.clients.notifications.ntfy.is_none() {
+            names.clear();
+        }
+        if names != self.progress.lost_topics {
+            accounts.0.host.report_lost_topics(names.clone());
+        }
+        names
     }
 
     async fn settle_first_admin(&mut self, accounts: &Accounts, settings: &Arc<ClientSettings>, is_new: bool) {
@@ -284,6 +312,7 @@ fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Chang
     }
     let guest_groups = if rows.iter().any(|row| row.link.is_some()) { links::groups(db)? } else { HashMap::new() };
     let follower_groups = push::follower_groups(db, &rows)?;
+    let losses = push::Losses::read(db, &rows)?;
     let has_unsettled_links = !links::unsettled(db)?.is_empty();
     let blocklists = match &deleted {
         Some(deleted) => blocklists::Update::read_changed(db, &rows, deleted)?,
@@ -298,6 +327,7 @@ fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Chang
         unlisted,
         guest_groups,
         follower_groups,
+        losses,
         has_unsettled_links,
         blocklists,
     })

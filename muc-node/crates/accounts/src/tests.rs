@@ -66,6 +66,8 @@ impl Host for Recorder {
         Box::pin(async { true })
     }
 
+    fn report_lost_topics(&self, _: BTreeSet<String>) {}
+
     fn report_omitted_bookmarks(&self, _: Vec<BareJid>) {}
 
     fn has_older_nodes(&self) -> bool {

@@ -234,6 +234,9 @@ pub struct Account {
     pub room: Option<BareJid>,
     /// When the account was created.
     pub created: Timestamp,
+    /// Whether a new password or disabling has ended the account's ntfy topic, and its user has not reacted yet.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub ntfy_ended: bool,
 }
 
 /// A sign-up or reset link, without its URL.

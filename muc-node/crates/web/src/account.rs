@@ -39,6 +39,8 @@ struct AccountPage<'a> {
     created: Option<Token>,
     confirmation: Option<&'static str>,
     offers_ntfy: bool,
+    has_lost_topic: bool,
+    is_admin: bool,
     ntfy_topic: Option<Topic<'a>>,
     ntfy_confirmation: Option<&'static str>,
     alert_place: Place,
@@ -68,6 +70,8 @@ impl<'a> AccountPage<'a> {
             created: None,
             confirmation: None,
             offers_ntfy: ntfy_page::is_offered(site, account),
+            has_lost_topic: accounts.has_lost_topic(&account.name),
+            is_admin: account.may_administer(site.settings()),
             ntfy_topic: accounts.ntfy_topic(account).await?.and_then(|name| Topic::new(site, name)),
             ntfy_confirmation: None,
             alert_place: Place::Top,
@@ -155,7 +159,11 @@ pub(super) async fn submit(
         }),
     };
     match result {
-        Ok(Outcome::Redirect(location)) => Ok(redirect(location)),
+        Ok(Outcome::Redirect(location)) => {
+            // The next page must show whether the ntfy topic is lost. The change is stored even if this fails.
+            drop(site.services().accounts.await_changes().await);
+            Ok(redirect(location))
+        }
         Ok(Outcome::AppPassword(password)) => {
             Ok(render(&AccountPage { created: Some(password), ..AccountPage::load(&site, &session).await? }))
         }

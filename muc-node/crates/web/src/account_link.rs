@@ -33,12 +33,31 @@ struct LinkPage<'a> {
     link: &'a AccountLinkRow,
     form: &'a LinkForm,
     logged_in_as: Option<BareJid>,
+    offers_ntfy: bool,
+    /// Whether the link resets the password of an administrator.
+    is_for_admin: bool,
 }
 
 impl<'a> LinkPage<'a> {
-    fn new(site: &'a Website, link: &'a AccountLinkRow, form: &'a LinkForm, session: Option<Session>) -> Self {
-        let title = if link.purpose == LinkPurpose::Reset { "Choose a new password" } else { "Create your account" };
-        Self { frame: Frame::new(title, site), link, form, logged_in_as: session.map(|session| session.account.jid) }
+    async fn load(
+        site: &'a Website,
+        link: &'a AccountLinkRow,
+        form: &'a LinkForm,
+        session: Option<Session>,
+    ) -> Result<Self, Refusal> {
+        let is_reset = link.purpose == LinkPurpose::Reset;
+        let is_for_admin = match &link.account {
+            Some(name) if is_reset => site.services().accounts.get(name).await?.0.may_administer(site.settings()),
+            _ => false,
+        };
+        Ok(Self {
+            frame: Frame::new(if is_reset { "Choose a new password" } else { "Create your account" }, site),
+            link,
+            form,
+            logged_in_as: session.map(|session| session.account.jid),
+            offers_ntfy: site.clients().notifications.ntfy.is_some(),
+            is_for_admin,
+        })
     }
 }
 
@@ -60,7 +79,7 @@ pub(super) async fn page(
     session: Option<Session>,
 ) -> Result<Response, Refusal> {
     let link = site.services().accounts.account_link(&token).await.map_err(unusable)?;
-    Ok(render(&LinkPage::new(&site, &link, &LinkForm::default(), session)))
+    Ok(render(&LinkPage::load(&site, &link, &LinkForm::default(), session).await?))
 }
 
 pub(super) async fn submit(
@@ -79,7 +98,7 @@ pub(super) async fn submit(
             Err(error @ Error::NotFound(_)) => return Err(unusable(error)),
             Err(error) => {
                 let refusal = Refusal::from(error);
-                let page = LinkPage::new(&site, &link, &form, session);
+                let page = LinkPage::load(&site, &link, &form, session).await?;
                 return Ok(refusal.finish(render(&LinkPage { frame: page.frame.with_alert(&refusal), ..page })));
             }
         };

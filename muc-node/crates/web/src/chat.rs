@@ -11,8 +11,8 @@ use warren_accounts::{AccountKind, derive_nick};
 use warren_model::ServiceConfig;
 
 use crate::assets::{ClientKind, HOW_TO_INSTALL};
-use crate::response::{Refusal, redirect, render};
-use crate::session::Session;
+use crate::response::{Refusal, redirect, render, with_cookie};
+use crate::session::{self, Session};
 use crate::site::CurrentSite;
 use crate::subscriptions;
 
@@ -53,11 +53,8 @@ pub(super) async fn page(
     }
 }
 
-/// The same-origin policy keeps other websites from reading the response.
-pub(super) async fn credentials(
-    Extension(site): CurrentSite,
-    session: Option<Session>,
-) -> Result<Json<Value>, Refusal> {
+/// Also renews the session. The same-origin policy keeps other websites from reading the response.
+pub(super) async fn credentials(Extension(site): CurrentSite, session: Option<Session>) -> Result<Response, Refusal> {
     let Some(Session { account, token }) = session else {
         return Err(Refusal::new(StatusCode::UNAUTHORIZED, "your session has ended: log in again"));
     };
@@ -67,9 +64,12 @@ pub(super) async fn credentials(
     // A guest has no account on the other sites, and may not know them.
     let equal_sites =
         if account.kind == AccountKind::Guest { Vec::new() } else { equal_sites(&site.settings().service) };
-    Ok(Json(json!({
+    let renewal_interval = site.services().accounts.renew_session(&token).await?;
+    let cookie = session::cookie(&site, &token)?;
+    let credentials = json!({
         "jid": account.jid,
         "password": token,
+        "renewInMs": renewal_interval.as_millis(),
         "name": name,
         "nick": derive_nick(name).unwrap_or_else(|| name.clone()),
         "roomDomain": site.settings().service.domain,
@@ -86,8 +86,10 @@ pub(super) async fn credentials(
         "equalSites": equal_sites,
         "upload": site.services().accounts.max_upload_bytes(&account.jid).map(|max| json!({ "maxBytes": max })),
         "push": push,
+        "ntfyEnded": site.services().accounts.has_lost_topic(&account.name),
         "people": site.services().accounts.may_list_people(&account.jid),
-    })))
+    });
+    Ok(with_cookie(Json(credentials).into_response(), &cookie))
 }
 
 fn equal_sites(service: &ServiceConfig) -> Vec<Value> {

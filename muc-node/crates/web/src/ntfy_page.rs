@@ -95,7 +95,8 @@ impl Action {
         match (self, target) {
             (Self::On, None) | (Self::Replace, _) => accounts.replace_ntfy_topic(account, token).await?,
             (Self::Off, Some(target)) => accounts.remove_push_target(&account.name, &target).await?,
-            (Self::On, Some(_)) | (Self::Off, None) => {}
+            (Self::Off, None) => accounts.accept_lost_topic(account).await?,
+            (Self::On, Some(_)) => {}
             (Self::Test, Some(target)) => {
                 accounts.admit_push_test(account)?;
                 let sent = push::send_test(site, &account.name, &target).await;

@@ -76,8 +76,7 @@ pub(super) async fn enter(site: &Website, token: &Token, headers: &HeaderMap) ->
     if let Some(previous) = site.public_url()?.cookie(headers, COOKIE) {
         site.services().accounts.end_push_subscription(&previous).await?;
     }
-    // The store decides when the session ends. The cookie must outlast any extension.
-    let cookie = site.public_url()?.new_cookie(COOKIE, token.expose(), site.clients().max_session_lifetime());
+    let cookie = cookie(site, token.expose())?;
     let link = requested_link(headers).unwrap_or_default();
     let page = if link.starts_with(files::PATH) { "" } else { "/chat" };
     let response = with_cookie(redirect(&format!("{page}{link}")), &cookie);
@@ -94,6 +93,11 @@ pub(super) async fn enter(site: &Website, token: &Token, headers: &HeaderMap) ->
 pub(super) fn log_in_for_file(path: &str) -> Response {
     let link = Cookie::build((LINK_COOKIE, utf8_percent_encode(path, NON_ALPHANUMERIC).to_string()));
     with_cookie(redirect("/"), &link.path("/").max_age(LINK_LIFETIME).same_site(SameSite::Lax).build())
+}
+
+/// The store decides when the session ends. The cookie must outlast its extension during an outage of the provider.
+pub(super) fn cookie(site: &Website, token: &str) -> Result<Cookie<'static>, Refusal> {
+    Ok(site.public_url()?.new_cookie(COOKIE, token, site.clients().max_session_lifetime()))
 }
 
 fn requested_link(headers: &HeaderMap) -> Option<String> {

@@ -13,7 +13,7 @@ use warren_model::{ScramCredentials, UnixMs};
 use warren_room::search::fold_name;
 
 use super::{Context, Sink};
-use crate::accounts::{self, AccountKind, AccountLinkRow, Accounts, LinkPurpose, LinkTerms, Token};
+use crate::accounts::{self, AccountKind, AccountLinkRow, Accounts, LinkPurpose, LinkTerms, Token, WARNING_LABEL};
 use crate::admin::actions::{departure, webhooks};
 
 const PAGE_SIZE: usize = 500;
@@ -29,7 +29,7 @@ pub(super) async fn handle(
         AccountRequest::List => return list(accounts, None, String::new(), usize::MAX, out).await,
         AccountRequest::Search { text, after, max } => return list(accounts, Some(&text), after, max, out).await,
         AccountRequest::Get { user } => {
-            out.send(describe(accounts.get(&user).await?)).await;
+            out.send(describe(accounts, accounts.get(&user).await?)).await;
             return Ok(());
         }
         AccountRequest::Invite { user, mut groups, admin, lifetime_seconds } => {
@@ -57,7 +57,10 @@ pub(super) async fn handle(
         }
         AccountRequest::SetPassword { user, password_hash } => {
             accounts.set_password(&user, parse_hash(&password_hash)?).await?;
-            (true, format!("Changed the password of {user}, and ended its sessions."))
+            (
+                true,
+                format!("Changed the password of {user}, and ended its sessions.{}", lost_pages(accounts, &user).await),
+            )
         }
         AccountRequest::SetGroups { user, groups } => {
             let list = groups.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
@@ -65,7 +68,10 @@ pub(super) async fn handle(
             (accounts.set_groups(&user, groups).await?, format!("{user} is a member of {list}."))
         }
         AccountRequest::Disable { user } => (accounts.set_disabled(&user, true).await?, format!("{user} is disabled.")),
-        AccountRequest::Enable { user } => (accounts.set_disabled(&user, false).await?, format!("{user} is enabled.")),
+        AccountRequest::Enable { user } => {
+            let changed = accounts.set_disabled(&user, false).await?;
+            (changed, format!("{user} is enabled.{}", lost_pages(accounts, &user).await))
+        }
         AccountRequest::Unlink { user } => (
             accounts.unlink(&user).await?,
             format!("The next login with the name {user} takes over the account. Its app passwords are revoked."),
@@ -119,6 +125,19 @@ pub(super) async fn handle(
     Ok(())
 }
 
+/// A warning if the account has lost its ntfy topic, or nothing. The change has succeeded, so a failure is no error.
+async fn lost_pages(accounts: &Accounts, user: &str) -> String {
+    drop(accounts.await_changes().await);
+    match accounts.get(user).await {
+        Ok((account, _)) if accounts.has_lost_topic(&account.name) => {
+            format!(
+                "{WARNING_LABEL}ntfy pages {user} again only after they have turned it on anew on their account page."
+            )
+        }
+        _ => String::new(),
+    }
+}
+
 /// Sends up to `max` accounts whose names sort after `after`.
 async fn list(
     accounts: &Accounts,
@@ -136,7 +155,7 @@ async fn list(
         page.truncate(max);
         max -= page.len();
         for entry in page {
-            out.send(describe(entry)).await;
+            out.send(describe(accounts, entry)).await;
         }
     }
     Ok(())
@@ -149,7 +168,8 @@ fn is_match(account: &accounts::Account, text: &str) -> bool {
     account.kind != AccountKind::Guest && (account.jid.as_str() == text || fields.any(has_text))
 }
 
-fn describe((account, refusal): (accounts::Account, Option<accounts::Error>)) -> Reply {
+fn describe(accounts: &Accounts, (account, refusal): (accounts::Account, Option<accounts::Error>)) -> Reply {
+    let ntfy_ended = accounts.has_lost_topic(&account.name);
     let accounts::Account { jid: user, kind, display_name, groups, room, created_at, .. } = account;
     let source = match kind {
         AccountKind::Local => "local",
@@ -163,7 +183,16 @@ fn describe((account, refusal): (accounts::Account, Option<accounts::Error>)) ->
         Some(_) => "disabled",
     };
     let created = timestamp(created_at);
-    Reply::Account(Account { user, source: source.into(), state: state.into(), display_name, groups, room, created })
+    Reply::Account(Account {
+        user,
+        source: source.into(),
+        state: state.into(),
+        display_name,
+        groups,
+        room,
+        created,
+        ntfy_ended,
+    })
 }
 
 fn terms(caller: &Caller, lifetime_seconds: u64) -> LinkTerms<'_> {

@@ -91,6 +91,7 @@ reasons! {
     PeerClockSkew,
     CopyDetached,
     TooManyBookmarks,
+    NtfyTopicEnded,
     AccountRequestsDelayed,
 }
 

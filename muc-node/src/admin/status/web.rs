@@ -1,6 +1,6 @@
 //! The problems of the listeners for direct clients, of the accounts, of the company login and of the push services.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
@@ -16,6 +16,8 @@ use super::sample::Clients;
 
 /// The wait of a request for account data from which users notice slow logins.
 const MAX_ACCOUNT_DELAY: Duration = Duration::from_secs(5);
+/// The number of accounts that one finding names.
+const MAX_NAMED_ACCOUNTS: usize = 20;
 
 /// What the web threads have last observed.
 #[derive(Debug, Default)]
@@ -29,6 +31,7 @@ pub(crate) struct WebObservations {
     push_failures: Mutex<BTreeMap<String, String>>,
     weak_passwords: Mutex<String>,
     omitted_bookmarks: Mutex<Vec<BareJid>>,
+    lost_topics: Mutex<BTreeSet<String>>,
     account_delay: Mutex<Duration>,
     web_client: OnceLock<WebClient>,
 }
@@ -75,6 +78,25 @@ impl WebObservations {
         let remedy = "Turn off \"Add to everybody's room list\" in the settings of some rooms, as their owner or as \
                       an administrator of the hub.";
         Some(Finding::warning(Reason::TooManyBookmarks, "room list", message, remedy))
+    }
+
+    pub fn set_lost_topics(&self, names: BTreeSet<String>) {
+        *lock(&self.lost_topics) = names;
+    }
+
+    pub(super) fn diagnose_lost_topics(&self) -> Option<Finding> {
+        let names = lock(&self.lost_topics);
+        if names.is_empty() {
+            return None;
+        }
+        let named: Vec<_> = names.iter().take(MAX_NAMED_ACCOUNTS).map(String::as_str).collect();
+        let others = if names.len() > named.len() { " and others" } else { "" };
+        let message = format!(
+            "ntfy no longer pages {}{others}, because a new password or disabling has ended the topic",
+            named.join(", ")
+        );
+        let remedy = "Ask each person to turn ntfy on again on their account page, or to choose \"Leave off\" there.";
+        Some(Finding::warning(Reason::NtfyTopicEnded, "accounts", message, remedy))
     }
 
     pub fn set_account_delay(&self, delay: Duration) {

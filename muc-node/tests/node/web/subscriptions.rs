@@ -8,20 +8,22 @@ use warren_testkit::push::{self, PushService};
 use super::client::{Response, connect_session, http, submit};
 use super::site::{ROOM, TOKEN, WebSite};
 
-async fn start() -> (WebSite, PushService) {
+pub(super) async fn start() -> (WebSite, PushService) {
     let service = PushService::start().await;
     let origin = service.origin();
     let ntfy = format!("{{url: '{origin}', tokenSecretRef: {{name: secrets, key: token}}}}");
-    let clients = format!("guests: Open, notifications: {{webPush: true, pushOrigins: ['{origin}'], ntfy: {ntfy}}}");
+    let clients = format!(
+        "guests: Open, adminGroup: admins, notifications: {{webPush: true, pushOrigins: ['{origin}'], ntfy: {ntfy}}}"
+    );
     (WebSite::on_loopback(&clients).await, service)
 }
 
-async fn subscribe(site: &WebSite, cookie: &str, service: &PushService, browser: &str) {
+pub(super) async fn subscribe(site: &WebSite, cookie: &str, service: &PushService, browser: &str) {
     let response = submit(site.addr, "/push/subscribe", cookie, &service.subscription(browser).to_string()).await;
     assert_eq!(response.status, 204, "{response:?}");
 }
 
-async fn is_subscribed(site: &WebSite, cookie: &str) -> bool {
+pub(super) async fn is_subscribed(site: &WebSite, cookie: &str) -> bool {
     site.get("/session", cookie).await.json()["push"]["subscribed"].as_bool().unwrap()
 }
 

@@ -7,6 +7,7 @@ import { withoutOverrides } from "../xmpp/stanza";
 
 const FIRST_RETRY_MS = 250;
 const MAX_RETRY_MS = 3000;
+const RENEWAL_CHECK_MS = 10_000;
 const SESSION_TIMEOUT_MS = 20_000;
 /** How long the start waits for the node before it shows the cache. */
 const CACHE_DELAY_MS = 3000;
@@ -17,6 +18,8 @@ const NEW_LOGIN_COOKIE = "warren-new-login";
 interface Session {
   account: Account;
   password: string;
+  /** When to request the session again, which extends the login. */
+  renewInMs: number;
 }
 
 let leaving = false;
@@ -60,8 +63,8 @@ async function fetchSession(): Promise<Session | undefined> {
   try {
     const response = await fetch("/session", { signal: AbortSignal.timeout(SESSION_TIMEOUT_MS) });
     if (response.ok) {
-      const { password, ...account } = (await response.json()) as Account & { password: string };
-      return { account: { ...account, nick: withoutOverrides(account.nick) }, password };
+      const { password, renewInMs, ...account } = (await response.json()) as Account & Omit<Session, "account">;
+      return { account: { ...account, nick: withoutOverrides(account.nick) }, password, renewInMs };
     }
     if (response.status === 401 && !leaving) {
       suspendSession();
@@ -101,10 +104,24 @@ function needsReload(old: Account, { jid, accountId = old.accountId, cache = old
   return jid !== old.jid || accountId !== old.accountId || cache !== old.cache;
 }
 
+/** Extends the login while the page is open. It goes by the clock, because timers pause while a computer sleeps. */
+async function keepRenewing(client: Client, first?: Session) {
+  let due = Date.now() + (first?.renewInMs ?? 0);
+  while (!leaving) {
+    await sleep(RENEWAL_CHECK_MS);
+    const session = client.connected && Date.now() >= due ? await fetchSession() : undefined;
+    if (!session) continue;
+    due = Date.now() + session.renewInMs;
+    client.account.ntfyEnded = session.account.ntfyEnded;
+    client.changed();
+  }
+}
+
 export async function stayConnected(client: Client, connection: Connection, first?: Session) {
   const isStored = () => !!client.store.get(ACCOUNT_KEY);
   const wasStored = isStored();
   let session = first;
+  void keepRenewing(client, first);
   for (let attempt = 0; !leaving; attempt++) {
     if (session) {
       if (needsReload(client.account, session.account)) {
@@ -114,6 +131,7 @@ export async function stayConnected(client: Client, connection: Connection, firs
       // The client may have started from the cached account.
       client.account.upload = session.account.upload;
       client.account.push = session.account.push;
+      client.account.ntfyEnded = session.account.ntfyEnded;
       client.account.equalSites = session.account.equalSites;
       const { refused } = await connection.run(session.account.jid, session.password, () => client.onOnline());
       if (client.connected) attempt = 0;

@@ -123,6 +123,9 @@ export class Client implements Context {
       if (this.#unconfirmed.has(room)) this.#bookmark(room).catch(ignoreFailure);
       else if (!bookmarks.some((bookmark) => bookmark.jid === jid)) this.#applyBookmark({ jid });
     }
+    for (const { room: jid } of this.invitations.all) {
+      if (!bookmarks.some((bookmark) => bookmark.jid === jid)) this.invitations.applyBookmark({ jid });
+    }
     for (const bookmark of bookmarks) this.#applyBookmark(bookmark);
     this.outsideMentions.all = [];
     for (const item of positions) this.#adoptReadState(item);
@@ -279,6 +282,9 @@ export class Client implements Context {
 
   #applyBookmark(bookmark: stored.Bookmark) {
     const room = this.rooms.get(bookmark.jid);
+    if (!room) this.invitations.applyBookmark(bookmark);
+    // The user may be entering the room, and has not bookmarked it yet.
+    if (bookmark.isUnanswered) return;
     if (bookmark.autojoin) this.#add(bookmark);
     // A room stays while it has something to tell the user: unsent messages, or the reason for a removal.
     else if (room && room.state !== "refused" && !room.hasUnsent) this.#remove(room);

@@ -37,6 +37,8 @@ export interface Account {
   upload?: { maxBytes: number } | null;
   /** `ntfy` is true if the account page offers it. */
   push?: { ntfy: boolean };
+  /** The ntfy topic was revoked, and the user has not reacted yet. */
+  ntfyEnded?: boolean;
 }
 
 export interface Context {

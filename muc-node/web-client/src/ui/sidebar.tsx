@@ -65,7 +65,9 @@ function InvitationCard({ invitation }: { invitation: Invitation }) {
   };
   return (
     <div class="invitation stack">
-      <p title={invitation.inviter}>{t.invitedBy(invitation.inviterName, roomName)}</p>
+      <p title={invitation.inviter}>
+        {invitation.inviter ? t.invitedBy(invitation.inviterName, roomName) : t.memberOf(roomName)}
+      </p>
       {invitation.reason && <small>{invitation.reason}</small>}
       <div class="buttons">
         <button onClick={() => client.invitations.decline(invitation)}>{t.decline}</button>
@@ -129,6 +131,12 @@ export function Sidebar({ route }: { route: Route }) {
         {t.searchMessages}
       </a>
       <div class="lists">
+        {account.ntfyEnded && (
+          <div class="reminder stack" role="alert">
+            <p>{t.ntfyEnded}</p>
+            <a href="/account">{t.setUpAgain}</a>
+          </div>
+        )}
         {client.invitations.all.map((invitation) => (
           <InvitationCard key={invitation.room} invitation={invitation} />
         ))}

@@ -13,6 +13,8 @@ export interface Bookmark {
   password?: string;
   /** The other person, if the room is a private conversation. */
   partner?: Named;
+  /** The user is a member, and has neither joined nor declined. */
+  isUnanswered?: boolean;
   /** Other clients' data, which XEP-0402 requires an update to preserve. */
   extensions?: Element;
 }
@@ -47,6 +49,7 @@ export function parseBookmark(item: Element): Bookmark {
     jid: attr(item, "id"),
     name: attr(conference, "name"),
     autojoin: isTrue(attr(conference, "autojoin")),
+    isUnanswered: !!conference?.getChild("extensions")?.getChild("member", ns.MEMBERS),
     nick: childText(conference, "nick"),
     password: childText(conference, "password"),
     partner: parsePartner(conference?.getChild("extensions")?.getChild("conversation", ns.CONVERSATIONS)),

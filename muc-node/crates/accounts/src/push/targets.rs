@@ -6,14 +6,15 @@ use warren_model::notification::Notification;
 use warren_model::push::{Push, Target};
 use warren_os::clock;
 use warren_store::StoreError;
-use warren_store::accounts::{AccountKind, ItemRow, Snapshot, SubscriptionRow, Transaction};
+use warren_store::accounts::{AccountKind, ItemRow, Snapshot, SubscriptionRow};
 
+use super::lost_topics::forget_loss;
 use crate::credentials::token_hash;
 use crate::{Account, Accounts, Error, Result, address, random};
 
 /// The gateway does not know this collection, so XMPP clients can neither read nor write it.
-const NTFY_COLLECTION: &str = "ntfy";
-const TOPIC_ID: &str = "topic";
+pub(super) const NTFY_COLLECTION: &str = "ntfy";
+pub(super) const TOPIC_ID: &str = "topic";
 /// RFC 8291 section 3.2
 const AUTH_SECRET_BYTES: usize = 16;
 
@@ -30,20 +31,17 @@ fn browser(SubscriptionRow { endpoint, mut keys, .. }: SubscriptionRow) -> Targe
     Target::Browser { endpoint, p256dh: keys, auth }
 }
 
-fn topic(payload: &[u8]) -> String {
+pub(super) fn topic(payload: &[u8]) -> String {
     String::from_utf8_lossy(payload).into_owned()
+}
+
+/// Whether the payload of an item lets its holder read the account's notifications.
+pub fn is_secret_item(item: &ItemRow) -> bool {
+    item.collection == NTFY_COLLECTION
 }
 
 pub(crate) fn has_topic(db: &mut Snapshot<'_>, account: &str) -> Result<bool> {
     Ok(db.item(account, NTFY_COLLECTION, TOPIC_ID)?.is_some())
-}
-
-/// Call this wherever an account's credentials end together, because their holders could read the topic.
-pub(crate) fn delete_topic(tx: &mut Transaction<'_>, account: &str) -> Result<()> {
-    if has_topic(tx, account)? {
-        tx.delete_item(account, NTFY_COLLECTION, TOPIC_ID)?;
-    }
-    Ok(())
 }
 
 impl Accounts {
@@ -86,6 +84,7 @@ impl Accounts {
                     tx.put_subscription(&SubscriptionRow { session: session.id, account, endpoint, keys })?;
                 }
                 Target::Ntfy { topic } => {
+                    forget_loss(tx, &account)?;
                     let collection = NTFY_COLLECTION.to_owned();
                     tx.put_item(&ItemRow { account, collection, id: TOPIC_ID.to_owned(), payload: topic.into() })?;
                 }
@@ -98,17 +97,26 @@ impl Accounts {
     /// Sends a last notification to up to `max` browsers whose login has expired, and returns their number. Their users
     /// would otherwise not notice that notifications have stopped.
     pub(crate) async fn notify_expired_logins(&self, now: UnixMs, max: usize) -> Result<usize> {
-        let settings = self.current_settings()?;
-        if !settings.clients.notifications.web_push {
+        if !self.current_settings()?.clients.notifications.web_push {
             return Ok(0);
         }
         let rows = self.write(move |tx| Ok(tx.take_expired_subscriptions(now, max)?)).await?;
         let count = rows.len();
-        for row in rows {
-            let notification = Notification::expired_login(address(&row.account, &settings.clients)?).into();
-            self.0.host.push(Push { account: row.account.clone(), target: browser(row), notification });
+        self.send_last_pushes(rows).map(|()| count)
+    }
+
+    /// Asks the browsers whose subscriptions have ended with their sessions to log in again.
+    pub(crate) fn send_last_pushes(&self, subscriptions: Vec<SubscriptionRow>) -> Result<()> {
+        if !self.current_settings()?.clients.notifications.web_push {
+            return Ok(());
         }
-        Ok(count)
+        subscriptions.into_iter().try_for_each(|row| self.send_last_push(row.account.clone(), browser(row)))
+    }
+
+    pub(super) fn send_last_push(&self, account: String, target: Target) -> Result<()> {
+        let notification = Notification::expired_login(address(&account, &self.current_settings()?.clients)?).into();
+        self.0.host.push(Push { account, target, notification });
+        Ok(())
     }
 
     /// Deletes one of an account's subscriptions, or its topic.
@@ -117,7 +125,7 @@ impl Accounts {
         let target = target.clone();
         self.write(move |tx| match target {
             Target::Browser { endpoint, .. } => Ok(tx.delete_subscription(&account, &endpoint)?),
-            Target::Ntfy { .. } => delete_topic(tx, &account),
+            Target::Ntfy { .. } => Ok(tx.delete_item(&account, NTFY_COLLECTION, TOPIC_ID)?),
         })
         .await
     }

@@ -34,6 +34,12 @@ impl Bookmark {
         Self { name: Some(title.to_owned()).filter(|title| !title.is_empty()), autojoin: true, ..Self::default() }
     }
 
+    /// The mark tells the web client that the user has not chosen to join.
+    fn of_membership(title: &str) -> Self {
+        let extensions = El::ns("member", ns::WARREN_MEMBERS).to_bytes();
+        Self { autojoin: false, extensions, ..Self::declared(title) }
+    }
+
     /// The parts of a conversation's bookmark that the user can change.
     fn preferences(&self) -> Self {
         let extensions = Content::from_canonical(&self.extensions).unwrap_or_default();
@@ -82,6 +88,7 @@ pub(super) fn list(data: &AccountData) -> BTreeMap<BareJid, Bookmark> {
     let declared = data.declared().iter().filter_map(|(room, title)| {
         let bookmark = match data.get(Collection::DeclaredBookmark, room.as_str()) {
             Some(changed) => Bookmark::from_stored(changed)?,
+            None if data.is_membership(room) => Bookmark::of_membership(title),
             None => Bookmark::declared(title),
         };
         Some((room.clone(), bookmark))
@@ -120,6 +127,18 @@ fn put(edit: &mut Edit<'_>, room: &BareJid, bookmark: &Bookmark) -> Result<(), R
         return edit.put(Collection::Conversation, id, &membership.encode());
     }
     match data.declared().get(room).filter(|_| data.get(Collection::Bookmark, id).is_none()) {
+        // A client that writes the whole list repeats the bookmark.
+        Some(title) if data.is_membership(room) && *bookmark == Bookmark::of_membership(title) => {
+            edit.delete(Collection::DeclaredBookmark, id);
+            Ok(())
+        }
+        // It becomes the user's own, because an open room needs no membership.
+        Some(_) if data.is_membership(room) => {
+            let extensions = Content::from_canonical(&bookmark.extensions).unwrap_or_default();
+            let extensions = extensions.filter(|child| child.ns != ns::WARREN_MEMBERS).bytes().clone();
+            edit.delete(Collection::DeclaredBookmark, id);
+            edit.put(Collection::Bookmark, id, &Bookmark { extensions, ..bookmark.clone() }.to_native().to_bytes())
+        }
         Some(title) if *bookmark == Bookmark::declared(title) => {
             edit.delete(Collection::DeclaredBookmark, id);
             Ok(())

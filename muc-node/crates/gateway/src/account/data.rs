@@ -1,6 +1,6 @@
 //! An account's stored items, and the size limits on changes to them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use warren_xmpp::{Condition, El, ErrorType, escape_attr};
@@ -15,6 +15,8 @@ const ITEM_OVERHEAD_BYTES: usize = 64;
 const MAX_DECLARED_BYTES: usize = 160 << 10;
 /// The markup of a declared bookmark in a reply.
 const DECLARED_OVERHEAD_BYTES: usize = 90;
+/// The further markup in the bookmark of a membership.
+const MEMBERSHIP_OVERHEAD_BYTES: usize = 80;
 
 /// A kind of item.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,6 +118,8 @@ pub struct AccountData {
     items: BTreeMap<Collection, BTreeMap<String, Vec<u8>>>,
     /// The title of each room.
     declared: BTreeMap<BareJid, Box<str>>,
+    /// The rooms among `declared` that only list the account as a member. They have no autojoin.
+    memberships: BTreeSet<BareJid>,
     declared_bytes: usize,
     omitted_bookmarks: usize,
     /// The size of the items that are stored but not loaded.
@@ -141,6 +145,19 @@ impl AccountData {
         }
         self.declared_bytes += bytes;
         self.declared.insert(room, title.into());
+    }
+
+    /// Adds the bookmark of a room that lists the account as a member. Call it after [`Self::declare_bookmark`].
+    pub fn declare_membership(&mut self, room: BareJid, title: &str) {
+        if !self.declared.contains_key(&room) {
+            self.declared_bytes += MEMBERSHIP_OVERHEAD_BYTES;
+            self.memberships.insert(room.clone());
+            self.declare_bookmark(room, title);
+        }
+    }
+
+    pub(super) fn is_membership(&self, room: &BareJid) -> bool {
+        self.memberships.contains(room)
     }
 
     /// Unloads the declared bookmarks of all other rooms.

@@ -57,7 +57,7 @@ pub struct ClientsConfig {
     pub login_timeout: Duration,
     /// How long a session can be resumed after its connection was lost (XEP-0198). Zero disables resumption.
     pub resume_timeout: Duration,
-    /// How long a browser stays logged in.
+    /// How long a browser stays logged in after its last use.
     pub session_lifetime: Duration,
     /// How long a session stays in its rooms after its node has stopped or its connection was lost.
     pub reconnect_grace: Duration,

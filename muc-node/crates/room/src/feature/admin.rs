@@ -175,6 +175,9 @@ fn apply_admin_items(room: &mut Room, incoming: &Incoming<'_>) -> Result<(), Ref
                 if actor.is_remote && value == Affiliation::Outcast {
                     room.federation().sharing().queue_ban(&user, &actor.user);
                 }
+                if value >= Affiliation::Member {
+                    room.federation().sharing().share_with_member(&incoming.from, &user);
+                }
                 if let Some(nick) = nick {
                     register::assign_reserved_nick(&room.info, &mut room.affiliations, &mut room.outbox, &user, &nick);
                 }

@@ -119,12 +119,12 @@ pub struct CredentialRow {
     pub token_hash: Option<Vec<u8>>,
     /// The SCRAM stored keys and server keys.
     pub scram_keys: Vec<u8>,
-    /// When the credential was created.
+    /// When the credential was created. For a session, when it was last renewed, which starts its lifetime anew.
     pub created_at: UnixMs,
     /// The time from which the credential is invalid.
     pub expires_at: Option<UnixMs>,
     /// Approximately when a client last logged in with an app password. For a session, when the user last
-    /// authenticated, if that was not at its creation.
+    /// authenticated, if that was not at `created_at`.
     pub last_used_at: Option<UnixMs>,
 }
 

@@ -86,6 +86,7 @@ const STEPS: &[Step] = &[
         "''::bytea"
     ),
     Step::new("reserve the names of deleted accounts", crate::accounts::reserved::TABLE),
+    Step::new("index all affiliations by user", crate::accounts::memberships::INDEX),
 ];
 
 fn latest_schema() -> u32 {

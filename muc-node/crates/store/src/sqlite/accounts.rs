@@ -19,7 +19,7 @@ use crate::{StoreError, accounts};
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_millis(1);
 const MAX_LOCK_ATTEMPTS: i32 = 5000;
 
-/// The migration step that adds the account tables. The index on `affiliation` finds the rooms of a user's bookmarks.
+/// The migration step that adds the account tables.
 pub const TABLES: &str = "
 CREATE TABLE IF NOT EXISTS account_meta (
     one INTEGER PRIMARY KEY CHECK (one),

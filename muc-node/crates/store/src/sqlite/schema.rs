@@ -74,6 +74,7 @@ const STEPS: &[Step] = &[
         "x''"
     ),
     Step::new("reserve the names of deleted accounts", crate::accounts::reserved::TABLE),
+    Step::new("index all affiliations by user", crate::accounts::memberships::INDEX),
 ];
 
 /// Returns the schema version after all `STEPS`.

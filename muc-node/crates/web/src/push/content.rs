@@ -36,6 +36,11 @@ pub(super) fn for_ntfy(notification: Option<&Notification>, config: &NtfyConfig,
     let Some(notification) = notification else {
         return json!({"topic": topic, "title": "Test notification", "message": "Notifications work.", "click": chat_url});
     };
+    if notification.is_expired_login() {
+        let message = "You get no more pages here, because your password or your access has changed. Log in, and turn \
+                       ntfy on again on your account page.";
+        return json!({"topic": topic, "title": "Notifications have ended", "message": message, "click": chat_url});
+    }
     let room = shorten(&notification.room_name, MAX_NAME_BYTES);
     let mut title = match (notification.is_private, room.is_empty()) {
         (false, _) => room,

@@ -92,7 +92,7 @@ async fn check_refuses_a_public_provider_until_the_manifest_chooses() {
              publicUrl: 'https://chat.example.test', oidc: {{issuer: '{issuer}', clientId: chat, {more}}}}}"
         );
         site.write(SERVICE_FILE, &manifest("MucService", "chat", &spec));
-        site.run("check").await
+        site.run("check manifests").await
     };
     for (issuer, more, is_refused) in [
         ("https://accounts.google.com", "", true),

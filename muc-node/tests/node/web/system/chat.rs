@@ -63,6 +63,10 @@ stories! {
         mention_stays_marked_on_every_device,
         inbox_lists_what_concerns_the_user,
     }
+    logins {
+        open_tab_outlasts_the_lifetime_of_a_login,
+        lost_ntfy_topic_is_shown_until_it_is_set_up_again,
+    }
     messages {
         code_fence_with_a_language_is_shown_as_code,
         reply_edit_delete_and_moderate_with_the_keyboard,
@@ -94,6 +98,7 @@ stories! {
         announcement_appears_as_a_notice,
         private_room_admits_a_colleague,
         private_room_is_listed_only_for_its_members,
+        member_finds_the_room_on_every_device,
         owner_sets_the_topic_and_a_password,
         user_reserves_a_name,
         room_without_an_archive_shows_its_join_history,

@@ -171,6 +171,9 @@ export default {
   invitedPerson: (person) => `Sie haben ${person} eingeladen.`,
   inviteSearch: "Name oder Adresse",
   invitedBy: (person, room) => `${person} hat Sie in ${room} eingeladen`,
+  ntfyEnded: "Sie erhalten keine Alarme mehr über ntfy.",
+  setUpAgain: "Erneut einrichten",
+  memberOf: (room) => `Sie sind Mitglied von ${room}`,
   decline: "Ablehnen",
   declinedBy: (person, reason) => `${person} hat Ihre Einladung abgelehnt. ${reason}`,
 

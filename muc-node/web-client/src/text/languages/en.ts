@@ -153,6 +153,9 @@ const texts = {
   invitedPerson: (person: string) => `You have invited ${person}.`,
   inviteSearch: "Name or address",
   invitedBy: (person: string, room: string) => `${person} invited you to ${room}`,
+  ntfyEnded: "You get no more pages through ntfy.",
+  setUpAgain: "Set up again",
+  memberOf: (room: string) => `You are a member of ${room}`,
   decline: "Decline",
   declinedBy: (person: string, reason: string) => `${person} declined your invitation. ${reason}`,
 

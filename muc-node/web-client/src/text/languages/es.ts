@@ -171,6 +171,9 @@ export default {
   invitedPerson: (person) => `Has invitado a ${person}.`,
   inviteSearch: "Nombre o dirección",
   invitedBy: (person, room) => `${person} te ha invitado a ${room}`,
+  ntfyEnded: "Ya no recibes avisos por ntfy.",
+  setUpAgain: "Configurar de nuevo",
+  memberOf: (room) => `Eres miembro de ${room}`,
   decline: "Rechazar",
   declinedBy: (person, reason) => `${person} ha rechazado tu invitación. ${reason}`,
 

@@ -170,6 +170,9 @@ export default {
   invitedPerson: (person) => `Vous avez invité ${person}.`,
   inviteSearch: "Nom ou adresse",
   invitedBy: (person, room) => `${person} vous invite dans ${room}`,
+  ntfyEnded: "Vous ne recevez plus d’alertes par ntfy.",
+  setUpAgain: "Reconfigurer",
+  memberOf: (room) => `Vous êtes membre de ${room}`,
   decline: "Refuser",
   declinedBy: (person, reason) => `${person} a refusé votre invitation. ${reason}`,
 

@@ -96,6 +96,20 @@ impl Sharing<'_> {
         self.room.federation.sharing.invalidate();
     }
 
+    /// Shares a private room with the site of a member whom `admin` has added, if an invitation would. The member could
+    /// not enter it otherwise.
+    pub(crate) fn share_with_member(&mut self, admin: &Jid, member: &BareJid) {
+        let info = &self.room.info;
+        if info.config().members_only
+            && !info.shares().follows_members
+            && !affiliation::is_domain_entry(member)
+            && let Ok(Some(copy)) = self.route_invitation(admin, member)
+            && copy::kind_at(&copy, info.site()) == CopyKind::Invited
+        {
+            self.change_shares(|shares| shares.invited.extend([copy.domain().as_str().into()]));
+        }
+    }
+
     /// Delivers an invitation from this copy's source, or queues it for the next site.
     pub(super) fn pass_on_invitation(&mut self, source: &BareJid, invitation: Invitation) {
         let Invitation { from, to, reason, .. } = invitation;
