@@ -10,6 +10,7 @@ SECONDS ?= 60
 KILLS   ?= 60
 MINUTES ?= 5
 TREES   ?= 300
+SEQUENCES ?= 500
 BACKLOG ?= 100000
 MESSAGES ?= 100000
 # The last release.
@@ -147,8 +148,9 @@ cluster-kind: deps browser cluster-tools ## Kubernetes: Run the same tests on ki
 	$(BUILD)
 	./tests/cluster/kind $(OUT) $(KIND_CAPABILITIES) $(TEST) --test cluster -- $(STORY)
 
-soak: deps test-build ## Tests: Run the long tests at full size (TREES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
+soak: deps test-build ## Tests: Run the long tests at full size (TREES, SEQUENCES, KILLS, MINUTES, BACKLOG, MESSAGES and ROOMS reduce it)
 	SEEDS=$(TREES) $(TEST) --test sites federation::
+	SEEDS=$(SEQUENCES) $(TEST) --test node access::sequences::
 	PROPTEST_CASES=1000 $(TEST) --test mesh lease::
 	KILLS=$(KILLS) $(TEST) --test faults -- --nocapture failover::
 	MINUTES=$(MINUTES) $(TEST) --test faults -- --nocapture three_sites::
