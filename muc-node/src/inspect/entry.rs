@@ -139,6 +139,7 @@ fn kind(kind: LogKind) -> &'static str {
         LogKind::Role => "role",
         LogKind::Config => "config",
         LogKind::Waiting => "waiting",
+        LogKind::ExpiredVisits => "expired",
     }
 }
 

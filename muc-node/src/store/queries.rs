@@ -131,8 +131,9 @@ pub fn uploads(store: &mut dyn Reader, user: &BareJid) -> Result<Vec<FileRow>, S
 /// # Errors
 /// When the store cannot be read.
 pub fn next_page(store: &mut dyn Reader, room: RoomId, after: &mut Seq) -> Result<Option<Vec<LogRow>>, StoreError> {
-    let rows = store.page(room, *after, PAGE_SIZE)?;
+    let mut rows = store.page(room, *after, PAGE_SIZE)?;
     let Some(last) = rows.last() else { return Ok(None) };
     *after = last.seq;
+    rows.retain(|row| row.kind != warren_model::LogKind::ExpiredVisits);
     Ok(Some(rows))
 }

@@ -9,6 +9,7 @@ mod accounts;
 mod actions;
 mod api;
 mod c2s;
+mod capacity;
 mod commands;
 mod common;
 mod control;

@@ -10,13 +10,9 @@ use crate::config::Retention;
 use crate::files::{FileQuery, FileRow, Usage};
 use crate::ids::{Batch, Epoch, Incarnation, Lane, Path, RoomId, Seq};
 use crate::object::{Object, ObjectSummary};
-use crate::rows::{AffiliationRow, LogRow, PeeringRow, RoomRows, Tombstone};
+use crate::rows::{AffiliationRow, LogKind, LogRow, PeeringRow, RoomRows, Tombstone};
 use crate::search::{Candidates, Lookup};
 use crate::time::UnixMs;
-
-/// When [`Query::Room`] loads a room's join history, it searches only this many of the newest log positions for
-/// messages. This bounds the load time even if the log has, for example, a million joins and no message.
-pub const MAX_HISTORY_SCAN_POSITIONS: u64 = 65_536;
 
 /// The byte limit for one page of room log entries. A page ends with the first entry that makes the total payload size
 /// reach this limit. Limiting the number of entries is not enough, because 256 messages can amount to 64 MiB.
@@ -267,8 +263,7 @@ pub enum ArchiveRef {
 /// Limits on the data that is loaded with a room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LoadLimits {
-    /// Maximum number of history messages. The newest messages within the last [`MAX_HISTORY_SCAN_POSITIONS`] log
-    /// positions are loaded.
+    /// Maximum number of history messages. The newest are loaded.
     pub messages: usize,
     /// Maximum total size of the messages' payloads.
     pub bytes: usize,
@@ -397,6 +392,10 @@ impl Trimmed {
 pub struct RowSize {
     /// The row's position.
     pub seq: Seq,
+    /// See [`LogRow::first_position`].
+    pub first: Seq,
+    /// The kind of event.
+    pub kind: LogKind,
     /// When the row was logged. A row with a higher `seq` never has an earlier time.
     pub at: UnixMs,
     /// When the row was written, by the clock of its site.
@@ -405,7 +404,7 @@ pub struct RowSize {
     pub message: bool,
     /// Whether it is a user's message, and not one of the room itself.
     pub is_by_user: bool,
-    /// The approximate size on disk.
+    /// The approximate size on disk, or 0 for a join or a leave.
     pub bytes: u64,
     /// Whether the row may still have to be sent, because the occupants' servers have not confirmed its delivery.
     pub undelivered: bool,

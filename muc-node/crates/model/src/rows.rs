@@ -301,9 +301,17 @@ pub enum LogKind {
     /// A message that is not shown yet. Either a local user sent it to a replica room, which waits for its primary to
     /// send it back, or a peer relayed it for a user whom the peer's `vouch` setting does not cover.
     Waiting = 8,
+    /// Stands in for consecutive joins and leaves that have expired, so that their positions do not count as lost. It
+    /// has the last of the positions, and its payload is the first (see [`LogRow::first_position`]).
+    ExpiredVisits = 9,
 }
 
 impl LogKind {
+    /// Whether this is a join, a leave or their stand-in. Those never count against a limit.
+    pub fn is_visit(self) -> bool {
+        matches!(self, Self::Join | Self::Leave | Self::ExpiredVisits)
+    }
+
     /// Converts the discriminant that the store uses.
     pub fn from_number(n: u8) -> Option<Self> {
         Some(match n {
@@ -315,6 +323,7 @@ impl LogKind {
             6 => Self::Role,
             7 => Self::Config,
             8 => Self::Waiting,
+            9 => Self::ExpiredVisits,
             _ => return None,
         })
     }
@@ -348,6 +357,21 @@ pub struct LogRow {
     pub id: Option<Box<str>>,
     /// The data from which the `room` crate renders the stanza. It is opaque to the store.
     pub payload: Vec<u8>,
+}
+
+impl LogRow {
+    /// The first position that the entry covers. Only [`LogKind::ExpiredVisits`] covers several.
+    pub fn first_position(&self) -> Seq {
+        match self.kind {
+            LogKind::ExpiredVisits => Self::first_expired(&self.payload).unwrap_or(self.seq),
+            _ => self.seq,
+        }
+    }
+
+    /// Decodes the payload of [`LogKind::ExpiredVisits`].
+    pub fn first_expired(payload: &[u8]) -> Option<Seq> {
+        Some(Seq(u64::from_be_bytes(payload.try_into().ok()?)))
+    }
 }
 
 /// A message id from another site, recorded for deduplication. It can outlive the log entry.

@@ -45,7 +45,9 @@ pub(crate) fn on_page(room: &mut Room, read: ReadId, answer: QueryResult) {
 }
 
 fn replay_page(room: &mut Room, remote: &str, mut catchup: Catchup, page: Vec<LogRow>) {
-    let misses_rows = catchup.gaps(&page).any(|(_, before)| has_session_since_before(&room.occupants, remote, before));
+    let expired = page.iter().filter(|row| row.kind == LogKind::ExpiredVisits).map(|row| row.seq.next());
+    let misses_rows = (catchup.gaps(&page).map(|(_, before)| before).chain(expired))
+        .any(|before| has_session_since_before(&room.occupants, remote, before));
     let has_more = catchup.advance(&page);
     let cannot_replay = misses_rows || catchup.rows_sent() > MAX_REPLAY_ROWS;
     for logged in page.into_iter().filter_map(DecodedRow::decode) {

@@ -4,9 +4,10 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use warren_model::{Epoch, LogKind, LogRow, RoomId, RoomWrite, Row, Seq};
+use warren_model::{Epoch, LogKind, LogRow, RoomId, RoomWrite, Row, Seq, UnixMs};
 
-use crate::{ROW_OVERHEAD_BYTES, Work};
+use crate::Work;
+use crate::types::counted_bytes;
 
 /// A summary of the entries that were added to one room's log.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -19,6 +20,8 @@ pub(crate) struct Growth {
     pub messages: u64,
     /// The rows' total size, as in [`crate::RowSize`].
     pub bytes: u64,
+    /// The position and the time of the first join or leave among the rows.
+    pub first_visit: Option<(Seq, UnixMs)>,
     /// Whether the room also recorded ids of messages from other sites. The trimmer must then check whether the room
     /// holds too many such ids.
     pub keys: bool,
@@ -85,7 +88,10 @@ impl Growth {
         let follows = |last: Seq| last.next() == row.seq && row.kind != LogKind::Subject;
         self.rows = self.rows.filter(|(_, last)| follows(*last)).map(|(first, _)| (first, row.seq));
         self.messages += u64::from(row.kind == LogKind::Message);
-        self.bytes += (row.payload.len() + ROW_OVERHEAD_BYTES) as u64;
+        self.bytes += counted_bytes(row);
+        if row.kind.is_visit() {
+            self.first_visit.get_or_insert((row.seq, row.at));
+        }
     }
 }
 

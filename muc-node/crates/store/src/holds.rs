@@ -5,7 +5,7 @@
 use warren_model::archive_order::ArchiveOrder;
 use warren_model::backlog::{BacklogLimits, EARLY_RECORD_PREFIX, Owed};
 use warren_model::query::MAX_SCAN_POSITIONS;
-use warren_model::{Direction, PeeringRow, PeeringState, RecordRow, RoomRows, Seq, UnixMs};
+use warren_model::{Direction, PeeringRow, PeeringState, RecordRow, RoomId, RoomRows, Seq, UnixMs};
 
 use crate::types::ROW_OVERHEAD_BYTES;
 use crate::{LoadLimits, Reader, RoomSummary, RowSize, StoreError};
@@ -71,10 +71,26 @@ impl Holds {
                 Some(head) if exceeds(log.total, limits) => Seq(last_excess(&mut owed, acked.0, head.0, limits)?),
                 _ => acked,
             };
-            let max_age = u64::try_from(limits.max_age.as_millis()).unwrap_or(u64::MAX);
-            holds.push(Hold { after, since: UnixMs(now.0.saturating_sub(max_age)) });
+            holds.push(Hold { after, since: now.minus(limits.max_age) });
         }
         Ok(Self { peers: holds, through, order: ArchiveOrder::from_records(&records, log.trimmed) })
+    }
+
+    /// The joins and leaves that the peers have not acknowledged. They are held even if no message is owed, because a
+    /// catch-up also resends some leaves.
+    pub(crate) fn for_visits(
+        reader: &mut dyn Reader,
+        room: RoomId,
+        lookup: &BacklogLookup,
+        now: UnixMs,
+    ) -> Result<Self, StoreError> {
+        let hold = |peering: &PeeringRow| {
+            let limits = lookup(peering.peer.domain().as_str())?;
+            Some(Hold { after: peering.tx_acked, since: now.minus(limits.max_age) })
+        };
+        let peers =
+            reader.peerings(room)?.iter().filter(|peering| is_owed_messages(peering)).filter_map(hold).collect();
+        Ok(Self { peers, through: None, order: ArchiveOrder::default() })
     }
 
     /// The recovered entries that follow `row` in the log, but are older. They must not displace it.

@@ -68,10 +68,11 @@ mod sql;
 mod sqlite;
 mod trimmer;
 mod types;
+mod visits;
 mod work;
 mod writer;
 
-pub use warren_model::query::{MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, MAX_SCAN_POSITIONS};
+pub use warren_model::query::{MAX_LOG_PAGE_BYTES, MAX_SCAN_POSITIONS};
 pub use warren_model::{
     ArchiveRef, Assignment, Backlog, Claim, ClusterView, Incarnation, LaneRow, LoadLimits, NodeRow, NodeState, Query,
     QueryResult, RoomSummary, Routed, RowSize, Undelivered, WrittenRange,
@@ -96,7 +97,7 @@ pub use sql::destroy::{DESTROYED_DOMAIN, PURGE_ROWS};
 pub use sqlite::{FileUsage, Options, Sqlite, SqliteReader};
 pub use trimmer::{Deleted, RetentionLookup, TrimObserver, Trimmer, plan_trim};
 pub use types::{Ownership, ROW_OVERHEAD_BYTES, Resolved, Span};
-pub use work::Work;
+pub use work::{VisitRun, Work};
 pub use writer::{OnCompletion, SubmitError, Submitter, Task, Writer};
 
 /// Runs a query and extracts a value from the expected [`QueryResult`] variant.

@@ -5,6 +5,7 @@
 //! normally reads only the entries that it deletes. If the writer's totals are incomplete, the trimmer reads the
 //! missing entries to count them. Deletions are submitted in small steps that share a commit with other writes, so they
 //! add little latency. Entries that a federated room still needs have limits of their own (see [`crate::holds`]).
+//! Joins and leaves count against no limit, and expire by themselves (see [`crate::visits`]).
 //!
 //! The trimmer remembers the rooms that its node owns, so a pass reads nothing about a room that is within its limits.
 //! It reads a room's limits again before it deletes anything.
@@ -26,14 +27,15 @@ use warren_model::{Epoch, Retention, RoomId, Seq, Shard, UnixMs};
 
 use crate::growth::Growth;
 use crate::holds::{BacklogLookup, Holds, LogExtent};
-use crate::{Reader, RoomSummary, RowSize, StoreError, SubmitError, Submitter, Work};
+use crate::visits::Visits;
+use crate::{Reader, RoomSummary, RowSize, StoreError, SubmitError, Submitter, VisitRun, Work};
 
 /// Log entries that occupants may still need are exempt from the retention limits on count and size. The exemption
 /// covers only this many of the newest log positions, because older entries are never resent.
-const MAX_UNDELIVERED_ROWS: u64 = 10_000;
+pub(crate) const MAX_UNDELIVERED_ROWS: u64 = 10_000;
 /// The maximum number of log entries that one step deletes. With [`STEP_INTERVAL`], that is at most 10,000 per second.
 /// Smaller steps would need more commits, and larger ones would make each commit slower.
-const ROWS_PER_STEP: usize = 250;
+pub(crate) const ROWS_PER_STEP: usize = 250;
 /// The rows read per query when counting a log.
 const COUNT_PAGE_ROWS: usize = 1000;
 /// The pause between two deletion steps.
@@ -163,9 +165,9 @@ pub fn plan_trim(
     let mut work = Vec::new();
     loop {
         let step = stats.next_step(reader, room, retention, (&mut holds, backlogs), now)?;
-        work.extend((step.log > Seq(0) || step.keys > Seq(0)).then(|| stats.work(room.id, owner, step.log, step.keys)));
+        work.extend(stats.work(room.id, owner, &step));
         // Nothing is deleted before this returns, so a search for surplus ids would find the same ones again.
-        if step.log == Seq(0) && !stats.unread {
+        if step.log == Seq(0) && !stats.unread && !stats.visits.is_due(stats.counted, now) {
             return Ok(work);
         }
     }
@@ -278,24 +280,23 @@ impl<W: Fn(Duration) -> Result<(), Stopped>> Worker<W> {
         stats: &mut LogStats,
     ) -> Result<(), Stopped> {
         let mut holds = None;
-        while let Ok(TrimStep { log, keys, deleted, more }) =
+        while let Ok(step) =
             stats.next_step(&mut *self.reader, room, retention, (&mut holds, &self.backlogs), (self.clock)())
         {
-            if log > Seq(0) || keys > Seq(0) {
+            for work in stats.work(room.id, (shard, epoch), &step) {
                 while self.submitter.backlog() > MAX_WRITER_BACKLOG_BYTES {
                     (self.wait)(STEP_INTERVAL)?;
                 }
                 // A failure of this deletion needs no handling. Every trim starts at the beginning of the log, so the
-                // next one also deletes these entries.
-                let work = stats.work(room.id, (shard, epoch), log, keys);
+                // next one also deletes these entries. Joins and leaves are found again when the shard next gets an owner.
                 if self.submitter.submit(work) == Err(SubmitError::Stopped) {
                     return Err(Stopped);
                 }
-                if deleted.entries > 0 {
-                    self.observer.deleted(&room.jid, retention, deleted);
-                }
             }
-            if !more {
+            if step.deleted.entries > 0 {
+                self.observer.deleted(&room.jid, retention, step.deleted);
+            }
+            if !step.more {
                 break;
             }
             (self.wait)(STEP_INTERVAL)?;
@@ -310,6 +311,7 @@ struct TrimStep {
     log: Seq,
     keys: Seq,
     deleted: Deleted,
+    visits: Vec<VisitRun>,
     /// Whether there may be more rows to delete or to count.
     more: bool,
 }
@@ -330,6 +332,7 @@ struct LogStats {
     /// Whether the log may have entries after position `counted`, which must be read from the store and counted.
     unread: bool,
     misdated: Misdated,
+    visits: Visits,
     /// See [`warren_model::query::Trimmed::newest`]. It is read before the first deletion.
     newest_deleted: Option<DeletedTimes>,
 }
@@ -362,14 +365,23 @@ impl Default for LogStats {
             keys: true,
             unread: true,
             misdated: Misdated::default(),
+            visits: Visits::default(),
             newest_deleted: None,
         }
     }
 }
 
 impl LogStats {
-    fn work(&self, room: RoomId, (shard, epoch): (Shard, Epoch), log: Seq, keys: Seq) -> Work {
-        Work::Trim { room, shard, epoch, log, keys, newest: self.newest_deleted.unwrap_or_default() }
+    fn work(&self, room: RoomId, (shard, epoch): (Shard, Epoch), step: &TrimStep) -> Vec<Work> {
+        let TrimStep { log, keys, .. } = *step;
+        let mut work = Vec::new();
+        if log > Seq(0) || keys > Seq(0) {
+            work.push(Work::Trim { room, shard, epoch, log, keys, newest: self.newest_deleted.unwrap_or_default() });
+        }
+        if !step.visits.is_empty() {
+            work.push(Work::ExpireVisits { room, shard, epoch, runs: step.visits.clone() });
+        }
+        work
     }
 
     /// Updates the totals with `growth`, the writer thread's summary of newly appended log entries.
@@ -378,13 +390,14 @@ impl LogStats {
     /// current ownership epoch (`owned_since`). Entries from an earlier epoch may have been trimmed by another node. If
     /// the summary is unusable, this sets `unread`, so that `next_step` reads the entries from the store.
     fn add_growth(&mut self, growth: Growth, owned_since: Epoch) {
-        let Growth { rows, epoch, messages, bytes, keys, .. } = growth;
+        let Growth { rows, epoch, messages, bytes, keys, first_visit, .. } = growth;
         self.keys |= keys;
         match rows {
             Some((first, last)) if first == self.counted.next() && epoch == owned_since => {
                 self.counted = last;
                 self.messages += messages;
                 self.bytes += bytes;
+                self.visits.add_growth((first, last), first_visit);
             }
             _ => (self.unread, self.keys) = (true, true),
         }
@@ -395,7 +408,7 @@ impl LogStats {
         let is_aged = retention.max_age.is_some()
             && self.trimmed < self.counted
             && (self.oldest < cutoff(retention, now) || self.oldest > now.plus(TOLERANCE));
-        self.unread || self.keys || self.exceeds(retention) || is_aged
+        self.unread || self.keys || self.exceeds(retention) || is_aged || self.visits.is_due(self.counted, now)
     }
 
     /// Selects the next log entries and deduplication records to delete. If some log entries have not been counted yet,
@@ -416,9 +429,11 @@ impl LogStats {
             self.counted = row.seq;
             self.messages += u64::from(row.message);
             self.bytes += row.bytes;
+            self.visits.add_row(row);
         }
         let cutoff = cutoff(retention, now);
-        let mut step = TrimStep { log: Seq(0), keys: Seq(0), deleted: Deleted::default(), more: self.unread };
+        let mut step =
+            TrimStep { log: Seq(0), keys: Seq(0), deleted: Deleted::default(), visits: Vec::new(), more: self.unread };
         if self.keys {
             step.keys = reader.old_keys(room, MAX_FOREIGN_IDS, ROWS_PER_STEP)?;
             self.keys = step.keys > Seq(0);
@@ -447,7 +462,12 @@ impl LogStats {
             }
             *self = selected;
         }
-        step.more |= self.keys || step.log > Seq(0);
+        self.visits.skip_through(self.trimmed);
+        // This waits for a step without a trim, because a failed read would discard the selected entries.
+        if step.log == Seq(0) && self.visits.is_due(self.counted, now) {
+            step.visits = self.visits.next_runs(reader, room, self.counted, backlogs, now)?;
+        }
+        step.more |= self.keys || step.log > Seq(0) || self.visits.is_due(self.counted, now);
         Ok(step)
     }
 

@@ -40,6 +40,11 @@ pub(crate) fn scan_range(after: Seq, before: Seq, back: bool) -> (Seq, Seq) {
 /// The estimated size of a log row without its payload: the other columns and the index entry.
 pub const ROW_OVERHEAD_BYTES: usize = 200;
 
+/// The size with which a log entry counts against the retention limits.
+pub(crate) fn counted_bytes(row: &warren_model::LogRow) -> u64 {
+    if row.kind.is_visit() { 0 } else { (row.payload.len() + ROW_OVERHEAD_BYTES) as u64 }
+}
+
 /// The outcome of a commit whose response was lost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Resolved {

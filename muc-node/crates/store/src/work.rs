@@ -8,6 +8,23 @@ use warren_model::{
     Ban, Batch, Epoch, Lane, Object, ObjectName, Path, RoomId, RoomWrite, Routed, Row, Seq, Shard, WriteId,
 };
 
+/// Consecutive joins and leaves that expire. One entry of the kind [`warren_model::LogKind::ExpiredVisits`] replaces them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VisitRun {
+    /// The first position that the replacement covers.
+    pub first: Seq,
+    /// The first position that still has an entry. It bounds the work of extending a long run.
+    pub stored_from: Seq,
+    /// The last position, which the replacement gets.
+    pub last: Seq,
+}
+
+impl VisitRun {
+    pub(crate) fn payload(self) -> Vec<u8> {
+        self.first.0.to_be_bytes().into()
+    }
+}
+
 /// A work item: one atomic part of a group commit.
 ///
 /// | [`Row`] variant | effect | rejected when |
@@ -52,6 +69,17 @@ pub enum Work {
         keys: Seq,
         /// Replaces [`warren_model::query::Trimmed::newest`], unless `log` is 0.
         newest: DeletedTimes,
+    },
+    /// Deletes joins and leaves, and never an entry of another kind. Idempotent. The writer does not report its outcome.
+    ExpireVisits {
+        /// The room.
+        room: RoomId,
+        /// The room's shard.
+        shard: Shard,
+        /// The shard's ownership epoch, as in [`RoomWrite::epoch`].
+        epoch: Epoch,
+        /// The entries to delete.
+        runs: Vec<VisitRun>,
     },
     /// Deletes a bounded number of the remaining rows of a destroyed room. It is idempotent and has no effect on a live
     /// room, so the writer need not own the room's shard. The writer does not report its outcome.
@@ -117,7 +145,7 @@ impl Work {
             | Self::Recovery { write_id, .. }
             | Self::ServiceBan { write_id, .. }
             | Self::ServiceBanGone { write_id, .. } => Some(*write_id),
-            Self::Trim { .. } | Self::Purge { .. } | Self::Watermark { .. } => None,
+            Self::Trim { .. } | Self::ExpireVisits { .. } | Self::Purge { .. } | Self::Watermark { .. } => None,
         }
     }
 
@@ -133,9 +161,9 @@ impl Work {
     /// `None` if the item requires no ownership.
     pub(crate) fn required_ownership(&self) -> Option<(RoomId, Shard, Epoch)> {
         match self {
-            Self::Room(RoomWrite { room, shard, epoch, .. }) | Self::Trim { room, shard, epoch, .. } => {
-                Some((*room, *shard, *epoch))
-            }
+            Self::Room(RoomWrite { room, shard, epoch, .. })
+            | Self::Trim { room, shard, epoch, .. }
+            | Self::ExpireVisits { room, shard, epoch, .. } => Some((*room, *shard, *epoch)),
             _ => None,
         }
     }
@@ -153,6 +181,7 @@ impl Work {
     pub fn estimated_bytes(&self) -> usize {
         match self {
             Self::Room(RoomWrite { rows, .. }) => 64 + rows.iter().map(estimated_row_bytes).sum::<usize>(),
+            Self::ExpireVisits { runs, .. } => 128 * runs.len(),
             Self::Trim { .. }
             | Self::Purge { .. }
             | Self::Watermark { .. }

@@ -141,6 +141,16 @@ pub fn load_dump(name: &str, dump: &str, path: &Path) -> String {
     url
 }
 
+/// The entry of `log` at the position of `recorded`, or null if it is lost. Returns `None` for a join or a leave that has
+/// expired, as those of a fixture do a week after its recording.
+pub fn find_entry<'a>(log: &'a [Value], recorded: &Value) -> Option<&'a Value> {
+    let found = log.iter().find(|entry| entry["seq"] == recorded["seq"]);
+    let is_visit = recorded["kind"] == "join" || recorded["kind"] == "leave";
+    let at: jiff::Timestamp = recorded["at"].as_str().unwrap().parse().unwrap();
+    let is_old = jiff::Timestamp::now().duration_since(at).as_hours() >= 7 * 24;
+    found.or((!is_visit || !is_old).then_some(&Value::Null))
+}
+
 /// Replaces the number after `key`, so that the node connects only to the test's own listener.
 fn with_port(text: &str, key: &str, port: u16) -> String {
     let (before, after) = text.split_once(key).expect("the XMPP server's port");

@@ -76,13 +76,12 @@ impl Catchup {
     }
 
     /// The ranges of room log rows that are missing from a page read from the store, because they were deleted. Each
-    /// range is given by the positions just before and just after it.
+    /// range is given by the positions just before and just after it. Expired joins and leaves are not missing.
     pub(crate) fn gaps(&self, page: &[LogRow]) -> impl Iterator<Item = (Seq, Seq)> {
-        let stored = page.iter().map(|row| row.seq);
         let end = page.is_empty().then(|| self.head_at_read.next());
         std::iter::once(self.cursor)
-            .chain(stored.clone())
-            .zip(stored.chain(end))
+            .chain(page.iter().map(|row| row.seq))
+            .zip(page.iter().map(LogRow::first_position).chain(end))
             .filter(|(after, before)| after.next() < *before)
     }
 

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_model::archive_order::ArchiveOrder;
-use warren_model::query::MAX_HISTORY_SCAN_POSITIONS;
 use warren_model::{LogKind, LogRow, Now, Row, Seq, UnixMs};
 
 use super::activity::Activity;
@@ -155,7 +154,7 @@ impl RoomLog {
 
     /// False only if the log certainly has neither a message nor a subject. Loading examines only the newest rows.
     pub(crate) fn may_have_messages(&self) -> bool {
-        self.last_message_at > UnixMs(0) || self.subject.is_some() || self.loaded_head.0 > MAX_HISTORY_SCAN_POSITIONS
+        self.last_message_at > UnixMs(0) || self.subject.is_some()
     }
 
     pub(crate) fn history(&self) -> &History {

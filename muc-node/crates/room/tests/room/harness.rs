@@ -248,6 +248,19 @@ impl RoomHarness {
             .unwrap();
     }
 
+    /// Lets all joins and leaves expire.
+    pub fn expire_visits(&mut self) {
+        let (room, shard, epoch) = (self.room.id(), Shard::of(self.room.jid()), self.epoch);
+        let log = self.log();
+        let runs = log.chunk_by(|a, b| a.kind.is_visit() == b.kind.is_visit()).filter(|run| run[0].kind.is_visit());
+        let runs = runs.map(|run| warren_store::VisitRun {
+            first: run[0].first_position(),
+            stored_from: run[0].seq,
+            last: run[run.len() - 1].seq,
+        });
+        self.store.commit(self.lane, &[Work::ExpireVisits { room, shard, epoch, runs: runs.collect() }]).unwrap();
+    }
+
     /// Makes later store reads omit the existing room log rows whose positions match `is_deleted`. Unlike
     /// [`RoomHarness::trim_log`], this can remove rows from the middle of the log.
     pub fn hide_log_rows(&mut self, is_deleted: impl Fn(Seq) -> bool) {

@@ -50,7 +50,8 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
     rooms::all_row_types_round_trip(&mut fixture.open());
     rooms::rows_are_replaced_and_removed_by_key(&mut fixture.open());
     rooms::history_is_in_order(&mut fixture.open());
-    rooms::history_scan_is_bounded(&mut fixture.open());
+    rooms::visits_displace_no_history(&mut fixture.open());
+    rooms::expired_visits_leave_one_entry_per_run(&mut fixture.open());
     rooms::history_and_pages_are_limited_in_bytes(&mut fixture.open());
     archive::positions_are_found_by_id_and_time(&mut fixture.open());
     archive::messages_are_read_from_both_ends(&mut fixture.open());

@@ -1,10 +1,10 @@
 //! Conformance cases for a room's rows.
 
-use warren_model::{Affiliation, Batch, LogKind, LogRow, RecordRow, Role, RoomId, RoomWrite, Row, Seq, UnixMs};
+use warren_model::{Affiliation, Batch, LogKind, LogRow, RecordRow, Role, RoomId, RoomWrite, Row, Seq, Shard, UnixMs};
 
-use super::rows::{ALL, NOW, affiliation, bare, jid, key, message, occupant, peering, room, trim, work};
+use super::rows::{ALL, EPOCH, NOW, affiliation, bare, jid, key, message, occupant, peering, room, trim, work};
 use super::{commit, positions, read_all, rejected_at, take_over, with_room};
-use crate::{Backend, Incarnation, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Routed, Work};
+use crate::{Backend, Incarnation, LoadLimits, MAX_LOG_PAGE_BYTES, Routed, VisitRun, Work};
 
 pub(super) fn all_row_types_round_trip(store: &mut dyn Backend) {
     let lane = take_over(store);
@@ -179,12 +179,44 @@ pub(super) fn history_and_pages_are_limited_in_bytes(store: &mut dyn Backend) {
     assert_eq!(page(5, 99), [6, 7, 8, 9]);
 }
 
-pub(super) fn history_scan_is_bounded(store: &mut dyn Backend) {
+pub(super) fn visits_displace_no_history(store: &mut dyn Backend) {
     let lane = with_room(store);
-    let rows = vec![Row::Log(message(1)), Row::Log(message(2)), Row::Log(message(MAX_HISTORY_SCAN_POSITIONS + 2))];
-    commit(store, lane, &[work(1, rows)]);
+    let join = LogRow { kind: LogKind::Join, ..message(1_000_000) };
+    commit(store, lane, &[work(1, [message(1), message(2), join].map(Row::Log).into())]);
     let rows = store.load_room(&bare("one@rooms.example"), ALL).expect("load").expect("room");
-    assert_eq!(positions(&rows.history), [MAX_HISTORY_SCAN_POSITIONS + 2]);
+    assert_eq!(positions(&rows.history), [1, 2]);
+}
+
+pub(super) fn expired_visits_leave_one_entry_per_run(store: &mut dyn Backend) {
+    let lane = with_room(store);
+    let row = |seq| match seq {
+        1 | 5 => message(seq),
+        _ => LogRow { kind: if seq % 2 == 0 { LogKind::Join } else { LogKind::Leave }, ..message(seq) },
+    };
+    commit(store, lane, &[work(1, (1..=9).map(row).map(Row::Log).collect())]);
+    let expire = |runs: &[[u64; 3]]| {
+        let runs = runs.iter().map(|run| VisitRun { first: Seq(run[0]), stored_from: Seq(run[1]), last: Seq(run[2]) });
+        Work::ExpireVisits { room: RoomId(1), shard: Shard(1), epoch: EPOCH, runs: runs.collect() }
+    };
+    commit(store, lane, &[expire(&[[2, 2, 4], [6, 6, 7]]), expire(&[[6, 7, 9]])]);
+    // A run that names messages leaves them alone.
+    commit(store, lane, &[expire(&[[1, 1, 2], [5, 5, 5]])]);
+    let stand_in = |first: u64, seq| LogRow {
+        kind: LogKind::ExpiredVisits,
+        jid: None,
+        nick: "".into(),
+        ingress: None,
+        id: None,
+        payload: first.to_be_bytes().into(),
+        ..message(seq)
+    };
+    let log = store.page(RoomId(1), Seq(0), 99).expect("page");
+    assert_eq!(log, [message(1), stand_in(2, 4), message(5), stand_in(6, 9)]);
+    let sizes = store.row_sizes(RoomId(1), Seq(0), 99).expect("row_sizes");
+    let sizes: Vec<_> = sizes.iter().map(|row| (row.first.0, row.bytes > 0)).collect();
+    assert_eq!(sizes, [(1, true), (2, false), (5, true), (6, false)]);
+    let rows = store.load_room(&bare("one@rooms.example"), ALL).expect("load").expect("room");
+    assert_eq!(rows.room.head, Seq(9));
 }
 
 pub(super) fn destroying_a_room_deletes_all_its_rows(store: &mut dyn Backend) {

@@ -15,13 +15,14 @@ use warren_model::fault::injected;
 use warren_model::files::FileId;
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{
-    AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogRow, Object, ObjectName, OccupantRow, Path, PeeringRow,
-    RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
+    AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogKind, LogRow, Object, ObjectName, OccupantRow, Path,
+    PeeringRow, RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
 };
 
 use crate::types::{Spans, lane_after, next_epoch};
 use crate::{
-    Backend, CommitError, Incarnation, LaneRow, NodeRow, NodeState, Ownership, Reader, Resolved, Span, StoreError, Work,
+    Backend, CommitError, Incarnation, LaneRow, NodeRow, NodeState, Ownership, Reader, Resolved, Span, StoreError,
+    VisitRun, Work,
 };
 
 /// An in-memory store. Clones are cheap snapshots, because rooms are copied on write.
@@ -97,6 +98,20 @@ impl Room {
             keys: BTreeMap::new(),
             routed: BTreeMap::new(),
             undelivered: BTreeMap::new(),
+        }
+    }
+
+    fn expire_visits(&mut self, run: VisitRun) {
+        let stored = self.log.range(run.stored_from..).take_while(|(seq, _)| **seq < run.last);
+        let expired: Vec<Seq> = stored.filter(|(_, row)| row.kind.is_visit()).map(|(seq, _)| *seq).collect();
+        for seq in expired {
+            self.log.remove(&seq);
+        }
+        if let Some(last) = self.log.get_mut(&run.last).filter(|row| row.kind.is_visit()) {
+            let kind = LogKind::ExpiredVisits;
+            let nick = Box::default();
+            *last =
+                Arc::new(LogRow { kind, jid: None, nick, ingress: None, id: None, payload: run.payload(), ..**last });
         }
     }
 }
@@ -318,6 +333,12 @@ impl Model {
                     room.records.insert(record.key.clone(), record);
                 }
                 self.end_files(*id, |seq| seq <= *log && seq != subject);
+            }
+            Work::ExpireVisits { room, runs, .. } => {
+                let Some(room) = self.rooms.get_mut(room).map(Arc::make_mut) else { return };
+                for run in runs {
+                    room.expire_visits(*run);
+                }
             }
             // Unlike the SQL backends, the model deletes all rows of a destroyed room immediately, so nothing is left
             // to purge.

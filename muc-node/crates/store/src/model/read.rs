@@ -13,10 +13,10 @@ use warren_model::{
 
 use super::{Model, Room, address};
 use crate::search::lookup::MAX_ROWS;
-use crate::types::{ROW_OVERHEAD_BYTES, scan_range};
+use crate::types::{counted_bytes, scan_range};
 use crate::{
-    ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Query, QueryResult,
-    Reader, RoomSummary, RowSize, Span, StoreError, WrittenRange,
+    ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_LOG_PAGE_BYTES, Query, QueryResult, Reader, RoomSummary, RowSize,
+    Span, StoreError, WrittenRange,
 };
 
 impl Room {
@@ -98,9 +98,7 @@ impl Model {
     pub fn load_room(&self, jid: &BareJid, window: LoadLimits) -> Option<RoomRows> {
         let room = self.rooms.get(self.addresses.get(&address(jid))?)?;
         let head = room.head();
-        let within = Seq(head.0.saturating_sub(MAX_HISTORY_SCAN_POSITIONS));
-        let messages =
-            room.log.range(within.next()..).rev().map(|(_, row)| row).filter(|row| row.kind == LogKind::Message);
+        let messages = room.log.values().rev().filter(|row| row.kind == LogKind::Message);
         let mut bytes = 0;
         let fits = |row: &&Arc<LogRow>| {
             bytes += row.payload.len();
@@ -210,11 +208,13 @@ impl Model {
         rows.take(max)
             .map(|(seq, row)| RowSize {
                 seq: *seq,
+                first: row.first_position(),
+                kind: row.kind,
                 at: row.at,
                 sent_at: row.sent_at,
                 message: row.kind == LogKind::Message,
                 is_by_user: row.kind == LogKind::Message && !row.nick.is_empty(),
-                bytes: (row.payload.len() + ROW_OVERHEAD_BYTES) as u64,
+                bytes: counted_bytes(row),
                 undelivered: *seq >= undelivered || spans.iter().any(|span| (span.first..=span.last).contains(seq)),
             })
             .collect()

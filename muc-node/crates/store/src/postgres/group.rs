@@ -23,7 +23,7 @@ use warren_model::{
 };
 
 use crate::types::Spans;
-use crate::{Incarnation, Work};
+use crate::{Incarnation, VisitRun, Work};
 
 /// Consecutive changes that can be merged into one set of statements.
 #[derive(Default)]
@@ -32,6 +32,8 @@ pub struct Segment<'a> {
     pub rooms: Vec<RoomChange<'a>>,
     /// Retention trims, as the fields `room`, `log`, `keys` and `newest` of [`Work::Trim`].
     pub trims: Vec<(RoomId, Seq, Seq, DeletedTimes)>,
+    /// The joins and leaves that expire, after the trims.
+    pub expired_visits: Vec<(RoomId, &'a [VisitRun])>,
     /// Rooms that must exist after `rooms` is applied.
     pub required_rooms: BTreeSet<RoomId>,
     /// Keyed by room, JID and nickname.
@@ -174,6 +176,13 @@ impl<'a> Group<'a> {
                     self.segments.push(Segment::default());
                 }
                 self.segment().trims.push((*room, *log, *keys, *newest));
+                self.segment().touched.insert(*room);
+            }
+            Work::ExpireVisits { room, runs, .. } => {
+                if self.segment().touched.contains(room) {
+                    self.segments.push(Segment::default());
+                }
+                self.segment().expired_visits.push((*room, runs));
                 self.segment().touched.insert(*room);
             }
             Work::Purge { room } => self.segment().rooms.push(RoomChange::Purge(*room)),

@@ -122,6 +122,9 @@ pub fn push_calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'
     for (room, log, keys, newest) in &segment.trims {
         out.extend(write::trim(*room, *log, *keys, *newest).into_iter().map(Call::from));
     }
+    for (room, runs) in &segment.expired_visits {
+        out.extend(write::expire_visits(*room, runs).into_iter().map(Call::from));
+    }
     out.extend(bind_arrays(ASSERT_ROOMS_EXIST, segment.required_rooms.iter().map(|room| [room.value()])));
     push_occupants(segment, out);
     push_by_address(&segment.affiliations, DELETE_AFFILIATIONS, &AFFILIATION, out);

@@ -235,7 +235,10 @@ async fn write_items(wire: &mut Wire, lane: Lane, known: Option<Batch>, work: &[
 
 fn describe_item(work: &Work) -> String {
     match work {
-        Work::Room(RoomWrite { room, .. }) | Work::Trim { room, .. } | Work::Purge { room } => format!("room {room}"),
+        Work::Room(RoomWrite { room, .. })
+        | Work::Trim { room, .. }
+        | Work::ExpireVisits { room, .. }
+        | Work::Purge { room } => format!("room {room}"),
         Work::Watermark { path, .. } => format!("watermark of {path}"),
         Work::Object { object, .. } => object.name.to_string(),
         Work::ObjectGone { name, .. } => name.to_string(),

@@ -17,8 +17,8 @@ use super::{
 };
 use crate::types::{ROW_OVERHEAD_BYTES, scan_range, spans_from_text};
 use crate::{
-    ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_HISTORY_SCAN_POSITIONS, MAX_LOG_PAGE_BYTES, Query, QueryResult,
-    RoomSummary, RowSize, Span, Undelivered, WrittenRange,
+    ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_LOG_PAGE_BYTES, Query, QueryResult, RoomSummary, RowSize, Span,
+    Undelivered, WrittenRange,
 };
 
 /// Objects are read in pages, because a store may hold 100,000 and their bodies should not all be in memory at once.
@@ -209,18 +209,14 @@ fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: LoadLimits) -> Resu
         Statement::new(AffiliationRow::select("ORDER BY jid"), [id()]),
         Statement::new(PeeringRow::select("ORDER BY peer"), [id()]),
         Statement::new(RecordRow::select("ORDER BY key"), [id()]),
+        // `kind <= 2` lets SQLite use the index that omits joins and leaves.
         Statement::new(
             LogRow::select(
-                "AND kind = 1 AND seq >= (SELECT min(seq) FROM (SELECT seq, sum(bytes) OVER (ORDER BY seq DESC) AS total \
-                 FROM (SELECT seq, length(payload) AS bytes FROM log WHERE room = ?1 AND seq > ?2 AND kind = 1 \
-                 ORDER BY seq DESC LIMIT ?3) AS newest) AS summed WHERE total <= ?4) ORDER BY seq",
+                "AND kind <= 2 AND kind = 1 AND seq >= (SELECT min(seq) FROM (SELECT seq, sum(bytes) OVER (ORDER BY seq DESC) AS total \
+                 FROM (SELECT seq, length(payload) AS bytes FROM log WHERE room = ?1 AND kind <= 2 AND kind = 1 \
+                 ORDER BY seq DESC LIMIT ?2) AS newest) AS summed WHERE total <= ?3) ORDER BY seq",
             ),
-            [
-                id(),
-                room.head.0.saturating_sub(MAX_HISTORY_SCAN_POSITIONS).into(),
-                window.messages.into(),
-                window.bytes.into(),
-            ],
+            [id(), window.messages.into(), window.bytes.into()],
         ),
         Statement::new(LogRow::select("AND seq = ?2"), [id(), room.subject_seq.value()]),
         Statement::new(
@@ -322,7 +318,8 @@ fn messages(room: RoomId, (after, before): (Seq, Seq), back: bool, max: usize) -
 
 fn row_sizes(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
     Statement::new(
-        "SELECT seq, at, eff, kind = 1, kind = 1 AND nick <> '', length(payload) + CAST(?4 AS int8), \
+        "SELECT seq, CASE WHEN kind = 9 THEN payload END, kind, at, eff, kind = 1, kind = 1 AND nick <> '', \
+         CASE WHEN kind IN (3, 4, 9) THEN 0 ELSE length(payload) + CAST(?4 AS int8) END, \
          EXISTS (SELECT 1 FROM batch WHERE batch.lane = log.lane AND batch.batch = log.batch) \
          OR seq >= (SELECT coalesce(min(seq), 9223372036854775807) FROM undelivered WHERE room = ?1) \
          FROM log WHERE room = ?1 AND seq > ?2 AND seq <> (SELECT subject_seq FROM room WHERE id = ?1) \
@@ -332,8 +329,11 @@ fn row_sizes(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
 }
 
 fn row_size(c: &mut Columns) -> Result<RowSize, Corrupt> {
+    let seq = c.get()?;
     Ok(RowSize {
-        seq: c.get()?,
+        seq,
+        first: c.get::<Option<Vec<u8>>>()?.as_deref().and_then(LogRow::first_expired).unwrap_or(seq),
+        kind: c.get()?,
         at: c.get()?,
         sent_at: c.get()?,
         message: c.get()?,

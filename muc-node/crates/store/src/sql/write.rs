@@ -1,6 +1,6 @@
 //! Writes that are rare enough to use one statement each, instead of being merged into bulk statements.
 
-use crate::DESTROYED_DOMAIN;
+use crate::{DESTROYED_DOMAIN, VisitRun};
 use jid::BareJid;
 use warren_model::query::DeletedTimes;
 use warren_model::{Object, ObjectName, RecordRow, RoomId, RoomRow, Seq, Shard};
@@ -77,6 +77,24 @@ pub fn trim(room: RoomId, log: Seq, keys: Seq, newest: DeletedTimes) -> Vec<Stat
         statements.push(Statement::new(sql, [room.0.into(), keys.0.into()]));
     }
     statements
+}
+
+/// See [`crate::Work::ExpireVisits`].
+pub fn expire_visits(room: RoomId, runs: &[VisitRun]) -> Vec<Statement<'static>> {
+    let statements = runs.iter().flat_map(|run| {
+        [
+            Statement::new(
+                "DELETE FROM log WHERE room = ?1 AND seq >= ?2 AND seq < ?3 AND kind IN (3, 4, 9)",
+                [room.0.into(), run.stored_from.0.into(), run.last.0.into()],
+            ),
+            Statement::new(
+                "UPDATE log SET kind = 9, jid = NULL, nick = '', ingress = NULL, id = NULL, payload = ?3 \
+                 WHERE room = ?1 AND seq = ?2 AND kind IN (3, 4, 9)",
+                [room.0.into(), run.last.0.into(), Value::Bytes(run.payload().into())],
+            ),
+        ]
+    });
+    statements.collect()
 }
 
 pub(super) fn object_key(name: &ObjectName) -> [Value<'_>; 3] {

@@ -183,6 +183,9 @@ impl GroupWriter<'_> {
                 .into_iter()
                 .try_for_each(|statement| self.execute(statement))
                 .map_err(|e| SqlError::ItemSql(index, format!("room {room}"), e)),
+            Work::ExpireVisits { room, runs, .. } => self
+                .execute_all(write::expire_visits(*room, runs))
+                .map_err(|e| SqlError::ItemSql(index, format!("room {room}"), e)),
             Work::Purge { room } => {
                 self.execute_all(destroy::purge(*room)).map_err(|e| SqlError::ItemSql(index, format!("room {room}"), e))
             }

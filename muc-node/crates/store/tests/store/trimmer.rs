@@ -153,6 +153,54 @@ fn each_limit_is_enforced_but_spares_the_subject_and_undelivered_rows() {
     store.writer.stop().unwrap();
 }
 
+fn visit(seq: u64) -> LogRow {
+    LogRow { kind: if seq % 2 == 0 { LogKind::Join } else { LogKind::Leave }, ..message(seq) }
+}
+
+#[test]
+fn visits_displace_no_message_and_expire_beyond_the_reach_of_a_replay() {
+    let dir = TempDir::new().unwrap();
+    let mut store = Store::new(Sqlite::open(dir.path().join("s.db"), Options::default()).unwrap(), 1);
+    write(&store, (1..=20).map(message).chain((21..=11_000).map(visit)).map(Row::Log));
+    store.confirm_delivery();
+    let left = |stand_in, head| (1..=20).chain(stand_in..=head).collect::<Vec<u64>>();
+    let trimmer = store.trim(Retention { max_bytes: Some(20_000), ..messages(20) });
+    store.wait_for_remaining(&left(1000, 11_000));
+    write(&store, (11_001..=11_300).map(visit).map(Row::Log));
+    store.wait_for_remaining(&left(1300, 11_300));
+    trimmer.stop();
+    // After a restart, and without any limit.
+    write(&store, (11_301..=11_400).map(visit).map(Row::Log));
+    let trimmer = store.trim(UNLIMITED);
+    store.wait_for_remaining(&left(1400, 11_400));
+    trimmer.stop();
+    assert_eq!(store.reader.page(RoomId(1), Seq(20), 1).unwrap()[0].first_position(), Seq(21));
+}
+
+#[test]
+fn old_visits_expire_once_no_replay_and_no_peer_needs_them() {
+    let mut store = Store::new(Memory::new(), 1);
+    let at = NOW.minus(Duration::from_hours(8 * 24));
+    let old = |seq| Row::Log(LogRow { at, ..if seq == 3 { message(seq) } else { visit(seq) } });
+    let peer = PeeringRow { tx_acked: Seq(6), ..peering("p@far.example") };
+    // The entry at position 10 is lost.
+    write(&store, (1..=9).chain(11..=12).map(old).chain([Row::Log(visit(13)), Row::Peering(peer.clone())]));
+    let expect = |store: &mut Store, remaining: &[u64]| {
+        let trimmer = store.trim(UNLIMITED);
+        store.wait_for_remaining(remaining);
+        std::thread::sleep(Duration::from_millis(200));
+        trimmer.stop();
+        assert_eq!(store.remaining(1), remaining);
+    };
+    expect(&mut store, &[1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12, 13]);
+    store.confirm_delivery();
+    expect(&mut store, &[2, 3, 6, 7, 8, 9, 11, 12, 13]);
+    write(&store, [Row::Peering(PeeringRow { tx_acked: Seq(13), ..peer })]);
+    expect(&mut store, &[2, 3, 9, 12, 13]);
+    let log = store.reader.page(RoomId(1), Seq(0), 9).unwrap();
+    assert_eq!(log.iter().map(|row| row.first_position().0).collect::<Vec<_>>(), [1, 3, 4, 11, 13]);
+}
+
 #[test]
 fn entries_from_the_future_expire_with_the_entry_that_follows_them() {
     let mut store = Store::new(Memory::new(), 1);

@@ -1,15 +1,15 @@
 //! Finds entries that have vanished from the store, such as through a damaged disk or a mistaken `DELETE`. A check
 //! covers only new messages, and would not notice that.
 //!
-//! Log positions are consecutive, and retention deletes only from the start. Any other position that is absent or
-//! unreadable is a *hole*. The scan also has the files checked for lost data.
+//! Log positions are consecutive, retention deletes only from the start, and expired joins and leaves have a stand-in.
+//! Any other position that is absent or unreadable is a *hole*. The scan also has the files checked for lost data.
 
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use warren_federation::Record;
 use warren_model::query::Trimmed;
-use warren_model::{LogRow, Query, RecordRow, Seq, UnixMs};
+use warren_model::{LogKind, LogRow, Query, RecordRow, Seq, UnixMs};
 
 use super::index::PAGE_ROWS;
 use super::{Purpose, Repair};
@@ -113,9 +113,10 @@ impl Repair<'_> {
         let Some(scan) = &mut self.room.peer_features.repairs.audits.holes.scan else { return };
         let subject = self.room.log.subject().map(|subject| subject.row.seq);
         let through = scan.through;
-        let covered = rows.iter().filter(|row| row.seq <= through && Some(row.seq) != subject);
-        for row in covered.filter(|row| Payload::decode(&row.payload).is_some()) {
-            scan.reach(row.seq, subject);
+        let covered = rows.iter().filter(|row| row.first_position() <= through && Some(row.seq) != subject);
+        for row in covered.filter(|row| row.kind == LogKind::ExpiredVisits || Payload::decode(&row.payload).is_some()) {
+            scan.reach(row.first_position(), subject);
+            scan.last = Some(row.seq);
         }
         match rows.last().filter(|last| last.seq < through) {
             Some(last) => self.read_positions(last.seq),

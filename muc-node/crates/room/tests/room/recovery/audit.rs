@@ -124,6 +124,28 @@ fn deleted_rows_return_within_a_week_and_own_ones_ask_for_a_recovery() {
 }
 
 #[test]
+fn expired_visits_are_no_holes_and_hide_none() {
+    let mut fleet = Fleet::audited();
+    let visitor = format!("visitor{}", client(SHIP));
+    for _ in 0..2 {
+        fleet.chat(&[HUB], 2);
+        fleet.sites.act(SHIP, |room| room.join(&visitor, "visitor"));
+        fleet.sites.act(SHIP, |room| room.leave(&visitor, "visitor"));
+    }
+    fleet.pass(2 * 24 * 60);
+    let entries = fleet.sites.rooms[SHIP].log().len();
+    fleet.sites.rooms[SHIP].expire_visits();
+    assert!(fleet.sites.rooms[SHIP].log().len() < entries);
+    let signals = fleet.signals_to(HUB);
+    fleet.pass(8 * 24 * 60);
+    assert_eq!(fleet.signals_to(HUB), signals);
+
+    fleet.delete_rows(SHIP, HUB);
+    fleet.pass(8 * 24 * 60);
+    assert_eq!(fleet.status(SHIP, HUB).repaired, 2);
+}
+
+#[test]
 fn requested_audit_is_repeated_after_a_sync_has_interrupted_it() {
     let mut fleet = Fleet::audited();
     fleet.chat(&[HUB], 4);
