@@ -326,6 +326,11 @@ pub struct ServiceLimitsSpec {
     #[schemars(range(min = 0, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub rooms_of_users: Option<i32>,
+    /// The size that the database can reach, such as 8Gi. The nodes warn at 70 % of it, and then refuse more and more
+    /// writers. Set it for PostgreSQL, whose free space they cannot see. 0 to 1Pi, where 0 states no size. Default 0.
+    #[schemars(range(min = 0, max = 1_125_899_906_842_624_i64), transform = units::bytes_schema)]
+    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
+    pub store_bytes: Option<i64>,
     /// Deprecated and refused: use roomsOfUsers.
     #[schemars(range(min = 1, max = 10_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]

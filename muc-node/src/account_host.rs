@@ -16,9 +16,9 @@ use warren_model::people::{Names, People};
 use warren_model::push::Push;
 use warren_model::{Blocklists, Groups};
 use warren_node::Input;
-use warren_store::StoreError;
 use warren_store::accounts::AccountStore;
 use warren_store::files::FileStore;
+use warren_store::{BulkSpace, StoreError};
 use warren_web::PushSender;
 use warren_xmpp::direct::{Delivery, Event, SessionAddress};
 use warren_xmpp::{Kind, Stanza};
@@ -51,7 +51,8 @@ pub(crate) fn start(
         push,
         api: Arc::downgrade(api),
     });
-    let (accounts, threads) = Accounts::start(store, hub.settings(), host, |accounts| receive(accounts, port))?;
+    let database = MeasuredDatabase { url: store, space: api.health().store().bulk_space() };
+    let (accounts, threads) = Accounts::start(&database, hub.settings(), host, |accounts| receive(accounts, port))?;
     c2s.set_accounts(Arc::new(accounts.clone()));
     Ok((accounts, threads))
 }
@@ -81,6 +82,26 @@ impl Database for StoreUrl {
 
     fn is_shared(&self) -> bool {
         matches!(self, Self::Postgres(_))
+    }
+}
+
+/// The database of a running node, which refuses uploads when it fills up.
+struct MeasuredDatabase<'a> {
+    url: &'a StoreUrl,
+    space: BulkSpace,
+}
+
+impl Database for MeasuredDatabase<'_> {
+    fn connect(&self) -> Result<AccountStore, StoreError> {
+        self.url.connect()
+    }
+
+    fn connect_files(&self) -> anyhow::Result<FileStore> {
+        Ok(self.url.connect_files()?.within(self.space.clone()))
+    }
+
+    fn is_shared(&self) -> bool {
+        self.url.is_shared()
     }
 }
 

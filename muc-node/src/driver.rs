@@ -363,6 +363,7 @@ impl Driver {
         self.write_direct(now)?;
         let submitted = self.store.submit_queued();
         self.check_submission(submitted)?;
+        self.store.probe_if_due(now.mono, &self.node);
         if let Some(cluster) = &mut self.cluster {
             cluster.flush(now.mono);
             if !self.node.has_link() {
@@ -385,7 +386,6 @@ impl Driver {
             self.metrics.update(&sample, &self.node, self.link.as_ref(), &self.store);
             self.probe_peers(&sample, now);
             self.health.observations().set_sample(sample);
-            self.store.probe_if_due(now.mono);
             self.store.set_retention_scope(self.node.epochs(), self.node.site(), self.node.registry().fingerprint());
             self.health.set_owned_shards(self.node.shards());
         }

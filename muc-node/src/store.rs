@@ -5,19 +5,21 @@ mod logged;
 pub(crate) mod offline;
 mod open;
 pub(crate) mod queries;
+mod space;
 pub(crate) mod staging;
 mod url;
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
+use warren_model::capacity::StoreSpace;
 use warren_model::{Batch, Completion, Epoch, Lane, Path, Query, Shard};
-use warren_node::Input;
 use warren_node::host::Epochs;
+use warren_node::{Input, Node};
 use warren_room::{ReadId, Site, stored_config, undeclared_retention};
 use warren_store::files::Sweeper;
 use warren_store::{
@@ -30,6 +32,7 @@ pub use self::open::{Opened, open_shared, open_sqlite};
 pub use self::url::StoreUrl;
 pub(crate) use self::url::canonical_path;
 use crate::admin::health::Health;
+use crate::admin::status::Space;
 use crate::retention::{DeletionLog, DeletionTotals};
 use crate::site_clock::Syncer;
 
@@ -73,6 +76,12 @@ pub struct Store {
     /// writer thread's exit is then expected.
     fenced: Arc<AtomicBool>,
     probe_at: Duration,
+    /// [`Node::written_bytes`] and the stated capacity at the last probe.
+    probed_written: u64,
+    probed_stated: u64,
+    /// The store's capacity at the last measurement, or `u64::MAX` if it is unknown.
+    capacity: Arc<AtomicU64>,
+    health: Arc<Health>,
 }
 
 /// The writer thread has exited unexpectedly.
@@ -98,7 +107,7 @@ impl Store {
         let clock = health.clock().clone();
         let clock_syncer = url.map(|url| clock.start(url)).transpose()?;
         let expiry_time = move || clock.read().expiry_time;
-        let store = Box::new(Logged::new(store, health));
+        let store = Box::new(Logged::new(store, health.clone()));
         let readers = (0..READER_COUNT).map(|_| store.reader()).collect::<Result<Vec<Box<dyn Reader>>, _>>()?;
         let reader = store.background_reader()?;
         let purge_reader = store.background_reader()?;
@@ -158,6 +167,7 @@ impl Store {
         let sweeper = files.map(|files| Sweeper::start(files, expiry_time, owns_first_shard)).transpose();
         let sweeper = sweeper.context("cannot start the thread that deletes ended files")?;
         let index = url.map(StoreUrl::search_index).transpose()?;
+        let index = index.map(|index| index.within(health.store().bulk_space()));
         let indexer = index.map(|index| Indexer::start(index, domain.to_owned())).transpose();
         let indexer = indexer.context("cannot start the thread that updates the search index")?;
         let queued = VecDeque::new();
@@ -181,6 +191,10 @@ impl Store {
                 full: false,
                 fenced,
                 probe_at: Duration::ZERO,
+                probed_written: 0,
+                probed_stated: 0,
+                capacity: Arc::new(AtomicU64::new(u64::MAX)),
+                health,
             },
             inbox,
         ))
@@ -250,13 +264,35 @@ impl Store {
         Ok(())
     }
 
-    /// Periodically has the writer thread check the store. The result goes to the node's status.
-    pub fn probe_if_due(&mut self, now: Duration) {
-        if now >= self.probe_at {
-            self.probe_at = now + PROBE_INTERVAL;
-            // The backend records its own failure, and a stopped writer is reported by the next submission.
-            drop(self.submitter.run(Box::new(|backend| drop(backend.probe()))));
+    /// Has the writer thread check and measure the store: periodically, and whenever the node has written another
+    /// hundredth of its capacity. The result goes to the node and to its status. Call it after [`Self::submit_queued`].
+    pub fn probe_if_due(&mut self, now: Duration, node: &Node) {
+        let written = node.written_bytes();
+        let has_grown = written - self.probed_written > self.capacity.load(Ordering::Relaxed) / 100;
+        let stated = node.site().limits.store_bytes;
+        if now < self.probe_at && !has_grown && stated == self.probed_stated || self.full {
+            return;
         }
+        self.probe_at = now + PROBE_INTERVAL;
+        self.probed_written = written;
+        self.probed_stated = stated;
+        let health = self.health.clone();
+        let capacity = self.capacity.clone();
+        let results = self.results.clone();
+        let submitter = self.submitter.clone();
+        let task = move |backend: &mut dyn Backend| {
+            // The backend records its own failure, and the last measurement stays in effect.
+            let Ok(space) = space::measure(backend, stated) else { return };
+            health.store().record_space(space);
+            // A task overtakes the writes that wait for their commit.
+            let pending = submitter.backlog() as u64;
+            let space =
+                space.map(Space::against_capacity).map(|space| StoreSpace { used: space.used + pending, ..space });
+            capacity.store(space.map_or(u64::MAX, |space| space.capacity), Ordering::Relaxed);
+            drop(results.send(Input::StoreSpace { space, written }));
+        };
+        // A stopped writer is reported by the next submission.
+        drop(self.submitter.run(Box::new(task)));
     }
 
     /// The number of messages and bytes that retention has deleted since startup.

@@ -149,6 +149,14 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- range $field, $value := $own }}
 {{- $_ := set $spec $field $value }}
 {{- end }}
+{{- if not (or .Values.database.secret .Values.service.store) }}
+{{- /* The write-ahead log shares the database's volume. */}}
+{{- $volume := include "site.bytes" (include "warren.volumeSize" .Values.storage) | int64 }}
+{{- $wal := max (div $volume 5) (min 1073741824 (div $volume 2)) }}
+{{- if not (hasKey ($spec.limits | default dict) "storeBytes") }}
+{{- $_ := set $spec "limits" (merge (dict "storeBytes" (printf "%dMi" (div (sub $volume $wal) 1048576))) ($spec.limits | default dict)) }}
+{{- end }}
+{{- end }}
 {{- /* This value also applies if `service` replaces the field that contains it. */}}
 {{- if and .Values.ipFamilyPolicy (hasKey ($spec.transport | default dict) "s2s") }}
 {{- $_ := set $spec "networking" (merge ($spec.networking | default dict) (dict "ipFamilyPolicy" .Values.ipFamilyPolicy)) }}

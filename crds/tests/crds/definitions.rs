@@ -128,9 +128,13 @@ fn every_field_is_documented_and_bounded() {
 /// in docs/reference/limits.md.
 #[test]
 fn limits_are_the_same_in_model_api_and_docs() {
-    let Ok(Value::Object(model)) = serde_json::to_value(warren_model::ServiceLimits::default()) else {
+    let defaults = warren_model::ServiceLimits::default();
+    let Ok(Value::Object(mut model)) = serde_json::to_value(defaults) else {
         panic!("the limits must serialise as an object")
     };
+    // This one is serialised only if it is stated.
+    model.insert("storeBytes".to_owned(), defaults.store_bytes.into());
+    model.sort_keys();
     let crds = warren_crds::crds();
     let service = crds.iter().find(|crd| crd.spec.names.kind == "MucService").unwrap();
     let root = service.spec.versions[0].schema.as_ref().unwrap().open_api_v3_schema.as_ref().unwrap();

@@ -61,7 +61,8 @@ impl Metrics {
         let to = &mut registry;
         // Start every series at 0. Prometheus misses the first increase of a counter that appears only with its first
         // event.
-        let limits = serde_json::to_value(ServiceLimits::default()).unwrap_or_default();
+        let limits =
+            serde_json::to_value(ServiceLimits { store_bytes: 1, ..ServiceLimits::default() }).unwrap_or_default();
         for limit in limits.as_object().into_iter().flat_map(|limits| limits.keys()) {
             drop(self.refused.get_or_create(&Limit { limit: limit.clone().into() }));
             drop(self.delayed.get_or_create(&Limit { limit: limit.clone().into() }));

@@ -142,7 +142,7 @@ impl Snapshot {
         let quotas = sample.file_quotas.as_ref();
         let files = quotas.and_then(|quotas| lock(&observations.file_usage).as_ref().map(|usage| quotas.status(usage)));
         if let Some(files) = &files {
-            files::diagnose(files, health.store().free_bytes(), &mut findings);
+            files::diagnose(files, &mut findings);
         }
         let backup = sample.backup_max_age.and(*lock(&observations.backup));
         if let (Some(times), Some(max_age)) = (backup, sample.backup_max_age) {

@@ -10,7 +10,6 @@ use warren_model::{Batch, Lane, Path, Query, QueryResult, UnixMs};
 use warren_store::{Backend, CommitError, FileUsage, Incarnation, Ownership, Reader, Resolved, StoreError, Work};
 
 use crate::admin::health::Health;
-use crate::admin::status::Space;
 
 /// The minimum time between two log lines for one operation on one connection. Without it, a database outage would
 /// flood the log, because every room retries.
@@ -132,23 +131,20 @@ impl Backend for Logged<dyn Backend> {
     fn probe(&mut self) -> Result<Option<FileUsage>, CommitError> {
         let (result, _) = self.health.store().watch(|| {
             let Some(usage) = self.inner.probe()? else { return Ok(None) };
-            self.health.store().record_space(measure_space(&usage)?);
+            // SQLite keeps writing to a deleted file, and all data is then lost at the next start.
+            usage.path.metadata().map_err(|error| {
+                CommitError::Failed(format!("the file {} is not accessible: {error}", usage.path.display()))
+            })?;
             Ok(Some(usage))
         });
         // A backend that has checked nothing has not shown that it works.
         if result == Ok(None) { result } else { self.finish_write("probe", result) }
     }
-}
 
-/// Fails if the file is gone. SQLite keeps writing to a deleted file, and all data is then lost at the next start.
-fn measure_space(usage: &FileUsage) -> Result<Space, CommitError> {
-    let FileUsage { path, used_bytes: used, limit_bytes } = usage;
-    let inaccessible = |error| CommitError::Failed(format!("the file {} is not accessible: {error}", path.display()));
-    let reusable = path.metadata().map_err(inaccessible)?.len().saturating_sub(*used);
-    // Some network file systems report no size at all.
-    let disk = rustix::fs::statvfs(path).ok().filter(|disk| disk.f_blocks > 0);
-    let on_disk = disk.map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize).saturating_add(reusable));
-    Ok(Space { used: *used, below_limit: limit_bytes.map(|limit| limit.saturating_sub(*used)), on_disk })
+    fn size_on_server(&mut self) -> Result<Option<u64>, StoreError> {
+        let result = self.inner.size_on_server();
+        self.log("measurement", None, result)
+    }
 }
 
 #[cfg(test)]

@@ -129,7 +129,7 @@ groups:
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="StoreFull"}) > 0
     labels: {severity: critical}
     annotations:
-      summary: The database is full. Messages are refused.
+      summary: The database is full. The site's own users are refused.
       runbook_url: docs/troubleshooting.md#storefull
   - alert: WarrenStoreReplaced
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="StoreReplaced"}) > 0
@@ -148,7 +148,7 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: The database is almost full.
+      summary: The database is filling up. Files, guests and tenants are refused first.
       runbook_url: docs/troubleshooting.md#storealmostfull
   - alert: WarrenFileQuotaAlmostFull
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="FileQuotaAlmostFull"}) > 0

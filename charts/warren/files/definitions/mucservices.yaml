@@ -1603,6 +1603,19 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  storeBytes:
+                    description: |-
+                      The size that the database can reach, such as 8Gi. The nodes warn at 70 % of it, and then refuse more and more
+                      writers. Set it for PostgreSQL, whose free space they cannot see. 0 to 1Pi, where 0 states no size. Default 0.
+                    maxLength: 32
+                    maximum: 1125899906842624.0
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: "out of bounds: write a size from 0 to 1Pi"
+                      rule: "[(type(self) == int ? double(self) : quantity(self).asApproximateFloat())].all(n, n + 1.0 > 0.0 && n <= 1125899906842624.5)"
                   subjectsPerMinute:
                     description: The rate limit for a user's subject changes. 1 to 1000000. Default 10.
                     format: int32
@@ -3950,6 +3963,16 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
+                  storeBytes:
+                    maxLength: 32
+                    maximum: 1125899906842624.0
+                    minimum: 0.0
+                    nullable: true
+                    pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
+                    x-kubernetes-int-or-string: true
+                    x-kubernetes-validations:
+                    - message: "out of bounds: write a size from 0 to 1Pi"
+                      rule: "[(type(self) == int ? double(self) : quantity(self).asApproximateFloat())].all(n, n + 1.0 > 0.0 && n <= 1125899906842624.5)"
                   subjectsPerMinute:
                     format: int32
                     maximum: 1000000.0

@@ -55,6 +55,9 @@ impl From<UploadError> for Error {
                 "the file does not fit in this site's quota of {}: ask the administrator for more space",
                 ByteSize(limit)
             )),
+            UploadError::StoreFull => Self::Throttled(
+                "this site's store is too full for the file: ask the administrator for more space".to_owned(),
+            ),
             UploadError::NoSlot => {
                 Self::Expired("this upload address has expired or was already used: send the file again".to_owned())
             }

@@ -9,6 +9,7 @@ pub mod backlog;
 pub mod backoff;
 pub mod ban;
 pub mod blocking;
+pub mod capacity;
 mod client_rooms;
 pub mod clock_guard;
 pub mod cluster;

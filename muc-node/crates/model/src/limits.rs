@@ -56,6 +56,14 @@ pub struct ServiceLimits {
     pub rooms_per_user: u32,
     /// Maximum number of user-created rooms in total.
     pub rooms_of_users: u32,
+    /// The capacity of the database, or 0 if it is not stated.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub store_bytes: u64,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn is_zero(bytes: &u64) -> bool {
+    *bytes == 0
 }
 
 impl ServiceLimits {
@@ -113,6 +121,7 @@ impl Default for ServiceLimits {
             // Small teams create a room for each topic, and clients create one for each group chat.
             rooms_per_user: 100,
             rooms_of_users: 10_000,
+            store_bytes: 0,
         }
     }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use warren_model::{Batch, Completion, Incarnation, Now, QueryResult, Routed};
 use warren_room::ReadId;
 
+use crate::admission::capacity::STORE_BYTES;
 use crate::cluster::ownership;
 use crate::config::CallHandler;
 use crate::inbound::Source;
@@ -53,6 +54,7 @@ impl Node {
             Input::Blocklists(lists) => config::set_blocklists(self, lists, now),
             Input::Standbys(standbys) => config::set_standbys(self, standbys, now),
             Input::ExpiryPause(paused_at) => config::set_expiry_pause(self, paused_at, now),
+            Input::StoreSpace { space, written } => self.host.capacity_mut().set_measured(space, written),
             Input::Accounts(names) => people::set_accounts(self, names, now),
             Input::StoredLists(lists) => people::set_stored(self, lists, now),
             Input::Fleet(view) => {
@@ -253,6 +255,9 @@ impl Node {
     /// Periodic work: retries failed operations, refreshes caches and stores how far output is confirmed as delivered.
     fn run_checkpoint(&mut self, now: Now) {
         self.calls(now).retry();
+        for _ in 0..self.host.capacity_mut().take_refusals() {
+            self.admission.count_refusal(STORE_BYTES);
+        }
         self.service.refresh_room_list(self.config.site(), now, &mut self.requests);
         self.config.read_declarations(&self.host, &mut self.requests);
         service::protocols::poll(self, now);

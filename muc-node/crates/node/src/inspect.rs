@@ -28,6 +28,11 @@ impl Node {
         self.cluster.owner(shard).node
     }
 
+    /// The estimated space of all rows that the rooms have written since the start.
+    pub fn written_bytes(&self) -> u64 {
+        self.host.capacity().written()
+    }
+
     /// The ownership epoch of each shard that this node owns. A shard's epoch increases with every new owner.
     pub fn epochs(&self) -> &Epochs {
         self.host.epochs()

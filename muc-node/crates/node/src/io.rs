@@ -4,6 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use warren_control::{Change, ObjectReport};
+use warren_model::capacity::StoreSpace;
 use warren_model::notification::PushRequest;
 use warren_model::people::{Names, PeerLists};
 use warren_model::{
@@ -132,6 +133,13 @@ pub enum Input {
     /// Deletion by age has paused at this time, or with `None` has resumed (see [`warren_model::clock_guard`]). It must
     /// be the first input after a jump of the clock.
     ExpiryPause(Option<UnixMs>),
+    /// The store has been measured.
+    StoreSpace {
+        /// `None` if the store's capacity is unknown.
+        space: Option<StoreSpace>,
+        /// The value of [`crate::Node::written_bytes`] whose writes the measurement includes.
+        written: u64,
+    },
     /// The state of the whole site. The caller passes it to the leader every few seconds, which also drives the timers of
     /// the reports.
     Fleet(Box<crate::fleet::View>),

@@ -124,6 +124,8 @@ pub enum PostOutcome {
     Forwarded,
     /// The room is a replica that refuses messages while its primary room is unreachable.
     PrimaryUnreachable,
+    /// The message was refused, because the store is too full.
+    StoreFull,
     /// Like `Stored`, but as an ordinary message, because the webhook has exceeded the rate of urgent ones.
     StoredNotUrgent,
     /// Like `Forwarded`, but as an ordinary message, for the same reason.

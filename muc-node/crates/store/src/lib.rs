@@ -47,6 +47,7 @@ use warren_model::{
 };
 
 pub mod accounts;
+mod bulk_space;
 mod cluster;
 pub mod code;
 #[cfg(feature = "conformance")]
@@ -78,6 +79,7 @@ pub use warren_model::{
     QueryResult, RoomSummary, Routed, RowSize, Undelivered, WrittenRange,
 };
 
+pub use bulk_space::BulkSpace;
 pub use cluster::{Closed, Cluster, Join, Joined, Moved, TakeOver};
 pub use error::{CommitError, StoreError};
 pub use faulty::{FaultyStore, TxId};
@@ -97,7 +99,7 @@ pub use sql::destroy::{DESTROYED_DOMAIN, PURGE_ROWS};
 pub use sqlite::{FileUsage, Options, Sqlite, SqliteReader};
 pub use trimmer::{Deleted, RetentionLookup, TrimObserver, Trimmer, plan_trim};
 pub use types::{Ownership, ROW_OVERHEAD_BYTES, Resolved, Span};
-pub use work::{VisitRun, Work};
+pub use work::{VisitRun, Work, estimated_row_bytes};
 pub use writer::{OnCompletion, SubmitError, Submitter, Task, Writer};
 
 /// Runs a query and extracts a value from the expected [`QueryResult`] variant.
@@ -290,6 +292,11 @@ pub trait Backend: Reader {
     /// A backend without a local file does nothing and returns `None`. On PostgreSQL, the heartbeats of a node serve
     /// the same purpose.
     fn probe(&mut self) -> Result<Option<FileUsage>, CommitError> {
+        Ok(None)
+    }
+
+    /// The size of the database on its server. `None` for a backend without a server.
+    fn size_on_server(&mut self) -> Result<Option<u64>, StoreError> {
         Ok(None)
     }
 }

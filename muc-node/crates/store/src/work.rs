@@ -246,7 +246,8 @@ impl Work {
     }
 }
 
-fn estimated_row_bytes(row: &Row) -> usize {
+/// Estimates a row's size in bytes, in memory and in the store.
+pub fn estimated_row_bytes(row: &Row) -> usize {
     96 + match row {
         Row::Room(r) => r.config.len() + 128,
         Row::Occupant(o) => o.presence.len() + 96,

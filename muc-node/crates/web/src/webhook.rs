@@ -181,6 +181,10 @@ async fn post(
     let (status, state) = match outcome {
         PostOutcome::Stored | PostOutcome::StoredNotUrgent => (StatusCode::OK, "stored"),
         PostOutcome::Forwarded | PostOutcome::ForwardedNotUrgent => (StatusCode::ACCEPTED, "forwarded"),
+        PostOutcome::StoreFull => {
+            let message = "the message was not stored, because the site's store is too full: tell its administrator";
+            return Err(Refusal::new(StatusCode::INSUFFICIENT_STORAGE, message));
+        }
         PostOutcome::PrimaryUnreachable => {
             let message = "the message was not stored, because the room's primary site is unreachable: try again later";
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message));

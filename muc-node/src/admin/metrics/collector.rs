@@ -15,6 +15,7 @@ use warren_admin::{
     SiteState, SourceState,
 };
 use warren_egress::OutageKind;
+use warren_model::capacity::StoreSpace;
 use warren_node::monitor::{GapTotals, Histogram};
 use warren_room::GapDirection;
 
@@ -54,6 +55,7 @@ impl Collector for StatusCollector {
         let help = "Duration of successful group commits";
         let mut metric = to.encode_descriptor("commit_duration", help, Some(&Unit::Seconds), MetricType::Histogram)?;
         histogram(&mut metric, &self.0.store().commit_duration())?;
+        encode_store_space(to, self.0.store().space())?;
         let help = "Time from a message's arrival at its room until its copies are queued for sending";
         let mut metric = to.encode_descriptor("message_latency", help, Some(&Unit::Seconds), MetricType::Histogram)?;
         histogram(&mut metric, &snapshot.sample.message_latency)?;
@@ -214,6 +216,19 @@ fn encode_gaps(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Res
     })
 }
 
+/// The families have no series while the store's capacity is unknown.
+fn encode_store_space(to: &mut DescriptorEncoder<'_>, space: Option<StoreSpace>) -> fmt::Result {
+    for (name, help, value) in [
+        ("store_used", "Space that the store uses", space.map(|space| space.used)),
+        ("store_capacity", "Space that the store can use", space.map(|space| space.capacity)),
+    ] {
+        let mut metric = to.encode_descriptor(name, help, Some(&Unit::Bytes), MetricType::Gauge)?;
+        // A gauge is a signed integer.
+        value.map_or(Ok(()), |value| metric.encode_gauge(&i64::try_from(value).unwrap_or(i64::MAX)))?;
+    }
+    Ok(())
+}
+
 /// The families have no series while files are off.
 fn encode_files(to: &mut DescriptorEncoder<'_>, files: Option<&FileStatus>) -> fmt::Result {
     let mut site = |name, unit: Option<Unit>, help, value: fn(&FileStatus) -> u64| {
@@ -258,7 +273,7 @@ fn encode_conditions(to: &mut DescriptorEncoder<'_>, snapshot: &Snapshot) -> fmt
     let reloads = reloads.map(|(what, failed)| ([("what", what)], u32::from(failed)));
     gauges(to, ("reload_failed", None), "1 if the last reload failed, so that earlier contents are in use", reloads)?;
 
-    to.encode_descriptor("store_available", "1 while the store accepts commits", None, MetricType::Gauge)?
+    to.encode_descriptor("store_available", "1 while the store accepts the users' messages", None, MetricType::Gauge)?
         .encode_gauge(&u32::from(snapshot.is_store_available()))?;
 
     let help = "Unix time of the last successful backup, or 0 if there was none";

@@ -63,8 +63,7 @@ pub(crate) async fn poll(context: Arc<Context>) {
     }
 }
 
-/// `free_bytes` is the space that the store can still use, which only SQLite reports.
-pub(super) fn diagnose(files: &FileStatus, free_bytes: Option<u64>, findings: &mut Vec<Finding>) {
+pub(super) fn diagnose(files: &FileStatus, findings: &mut Vec<Finding>) {
     if is_almost_full(files.used_bytes, files.quota_bytes) {
         let message = "files use at least 90 % of the site's quota, beyond which new files are refused";
         let remedy = "Raise spec.files.siteQuotaBytes of the MucService if the database has the space, or shorten the \
@@ -75,12 +74,6 @@ pub(super) fn diagnose(files: &FileStatus, free_bytes: Option<u64>, findings: &m
         let message = "the peer's files use at least 90 % of their quota, beyond which they are not fetched";
         let remedy = "Raise spec.files.quotaBytes of the FederationPeer, or shorten the rooms' retention.";
         findings.push(Finding::warning(Reason::FileQuotaAlmostFull, &peer.domain, message, remedy));
-    }
-    // A quota that is too large does no harm on a site with few files, so wait until they have taken half of the space.
-    if free_bytes.is_some_and(|free| free < files.used_bytes && files.used_bytes + free < files.quota_bytes) {
-        let message = "files will fill the store before they reach their quota, which would stop the chat";
-        let remedy = "Enlarge the disk, or lower spec.files.siteQuotaBytes of the MucService.";
-        findings.push(Finding::warning(Reason::StoreAlmostFull, SUBJECT, message, remedy));
     }
 }
 
@@ -95,26 +88,19 @@ mod tests {
 
     use super::*;
 
-    fn problems(site_bytes: u64, peer_bytes: u64, free_bytes: Option<u64>) -> String {
+    fn problems(site_bytes: u64, peer_bytes: u64) -> String {
         let quotas = Quotas { site: 1000, peers: [("hub".into(), 100), ("excluded".into(), 0)].into() };
         let peer = |domain: &str| PeerUsage { domain: domain.to_owned(), bytes: peer_bytes, ..PeerUsage::default() };
         let usage = Usage { files: 1, bytes: site_bytes, peers: ["deleted", "excluded", "hub"].map(peer).into() };
         let mut findings = Vec::new();
-        diagnose(&quotas.status(&usage), free_bytes, &mut findings);
+        diagnose(&quotas.status(&usage), &mut findings);
         findings.iter().flat_map(|found| [found.reason.name(), found.subject.as_str()]).collect::<Vec<_>>().join(" ")
     }
 
     #[test]
     fn quota_is_almost_full_from_nine_tenths() {
-        assert_eq!(problems(899, 89, None), "");
-        assert_eq!(problems(900, 0, None), "FileQuotaAlmostFull files");
-        assert_eq!(problems(300, 90, None), "FileQuotaAlmostFull hub");
-    }
-
-    #[test]
-    fn quota_beyond_the_disk_is_reported_once_files_take_half_of_the_space() {
-        assert_eq!(problems(200, 0, Some(300)), "");
-        assert_eq!(problems(300, 0, Some(200)), "StoreAlmostFull files");
-        assert_eq!(problems(600, 0, Some(500)), "");
+        assert_eq!(problems(899, 89), "");
+        assert_eq!(problems(900, 0), "FileQuotaAlmostFull files");
+        assert_eq!(problems(300, 90), "FileQuotaAlmostFull hub");
     }
 }

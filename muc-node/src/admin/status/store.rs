@@ -4,8 +4,9 @@ use std::fmt::Display;
 use std::sync::Mutex;
 use std::time::Duration;
 
+use warren_model::capacity::{Level, StoreSpace};
 use warren_node::monitor::Histogram;
-use warren_store::StoreError;
+use warren_store::{BulkSpace, StoreError};
 
 use super::lock;
 use super::problems::{Finding, Reason};
@@ -25,8 +26,17 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(15);
 /// With less free space than this, the store counts as full, because storing one message needs a page in each of
 /// several tables.
 const MIN_FREE_BYTES: u64 = 32 << 10;
-/// The store counts as almost full if its disk has less free space than this, or less than a tenth of the store's size.
+/// The store counts as almost full if its disk has less free space than this.
 const LOW_DISK_BYTES: u64 = 64 << 20;
+
+/// The levels in ascending order, each with the end of the sentence that reports it.
+const LEVELS: [(Level, &str); 5] = [
+    (Level::Warning, ""),
+    (Level::Shares, ", so it refuses files, and the guests, domains, tenants and peers that write most"),
+    (Level::Outsiders, ", so it refuses files, guests, foreign domains and the chat of tenants"),
+    (Level::Users, ", so it refuses all messages except alerts, and those of peers wait"),
+    (Level::Alerts, ", so it takes only acknowledgements and deletions"),
+];
 
 /// The results of the recent store operations.
 #[derive(Debug, Default)]
@@ -40,6 +50,7 @@ struct State {
     /// The start of the write that is in progress.
     writing_since: Option<Duration>,
     space: Option<Space>,
+    bulk_space: BulkSpace,
     commit_duration: Histogram,
 }
 
@@ -53,14 +64,33 @@ struct Outage {
     has_recovered: bool,
 }
 
-/// The space of an SQLite store, in bytes.
+/// The space of the store, in bytes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Space {
     pub used: u64,
     /// The space that remains below `max_page_count`.
     pub below_limit: Option<u64>,
+    /// The space that remains below `limits.storeBytes`.
+    pub below_stated: Option<u64>,
     /// The free space on the disk, including the file's unused pages.
-    pub on_disk: u64,
+    pub on_disk: Option<u64>,
+}
+
+impl Space {
+    /// The free space under the tightest bound, and the name of that bound.
+    fn free(self) -> (u64, &'static str) {
+        let bounds = [
+            (self.on_disk, "its disk"),
+            (self.below_limit, "max_page_count"),
+            (self.below_stated, "spec.limits.storeBytes"),
+        ];
+        let known = bounds.into_iter().filter_map(|(free, name)| Some((free?, name)));
+        known.min().unwrap_or((u64::MAX, "its disk"))
+    }
+
+    pub(crate) fn against_capacity(self) -> StoreSpace {
+        StoreSpace { used: self.used, capacity: self.used.saturating_add(self.free().0) }
+    }
 }
 
 impl StoreHealth {
@@ -106,13 +136,20 @@ impl StoreHealth {
         lock(&self.0).commit_duration.record(duration);
     }
 
-    pub(crate) fn record_space(&self, space: Space) {
-        lock(&self.0).space = Some(space);
+    pub(crate) fn record_space(&self, space: Option<Space>) {
+        let mut state = lock(&self.0);
+        state.space = space;
+        state.bulk_space.set(space.map_or(u64::MAX, |space| space.against_capacity().below(Level::Shares)));
     }
 
-    /// The space that an SQLite store can still use.
-    pub(super) fn free_bytes(&self) -> Option<u64> {
-        lock(&self.0).space.map(|space| space.on_disk.min(space.below_limit.unwrap_or(u64::MAX)))
+    /// The space that is left for uploads and the search index.
+    pub(crate) fn bulk_space(&self) -> BulkSpace {
+        lock(&self.0).bulk_space.clone()
+    }
+
+    /// The last measurement, if the store's capacity is known.
+    pub(crate) fn space(&self) -> Option<StoreSpace> {
+        lock(&self.0).space.map(Space::against_capacity)
     }
 
     /// The durations of the successful group commits.
@@ -146,7 +183,8 @@ impl State {
     }
 
     fn diagnose(&mut self, now: Duration) -> Option<Finding> {
-        const FULL_REMEDY: &str = "Free disk space or raise the store's size limit, and consider a shorter retention.";
+        const FULL_REMEDY: &str = "Enlarge the disk and any limit on the store's size, or delete rooms and files. \
+                                   Warren deletes nothing by itself, unless spec.archive sets a limit.";
         const UNAVAILABLE_REMEDY: &str = "Check the database server, its disk and the network to it. Rooms keep their \
                                           occupants, and resume when the store works again.";
         let full = |message: &str| Some(Finding::error(Reason::StoreFull, "store", message, FULL_REMEDY));
@@ -168,13 +206,20 @@ impl State {
         if self.writing_since.is_some_and(|since| now >= since + STALL_TIMEOUT) {
             return unavailable("messages cannot be stored or delivered: a write to the store does not complete");
         }
-        let Space { used, below_limit, on_disk } = self.space?;
-        match below_limit {
-            Some(free) if free < MIN_FREE_BYTES => full("the store has reached its size limit (max_page_count)"),
-            _ if on_disk < MIN_FREE_BYTES => full("the store's disk is full"),
-            Some(free) if free < used / 10 => almost_full("the store is close to its size limit (max_page_count)"),
-            _ if on_disk < LOW_DISK_BYTES.max(used / 10) => almost_full("the store's disk is almost full"),
-            _ => None,
+        let measured = self.space?;
+        let space = measured.against_capacity();
+        let (free, bound) = measured.free();
+        let describe = |(level, effect): (Level, &str)| {
+            format!("the store has used {} % of the space that {bound} allows{effect}", level as u8)
+        };
+        match LEVELS.into_iter().rfind(|(level, _)| space.has_reached(*level)) {
+            _ if free < MIN_FREE_BYTES => full(&format!("the store has used all the space that {bound} allows")),
+            Some(reached) if reached.0 >= Level::Users => full(&describe(reached)),
+            Some(reached) => almost_full(describe(reached)),
+            None if measured.on_disk.is_some_and(|free| free < LOW_DISK_BYTES) => {
+                almost_full("the store's disk is almost full".to_owned())
+            }
+            None => None,
         }
     }
 }
@@ -217,13 +262,16 @@ mod tests {
         for (used, below_limit, on_disk, expected) in [
             (MIB, None, 500 * MIB, None),
             (MIB, None, 10 * MIB, Some(Reason::StoreAlmostFull)),
-            (9000 * MIB, None, 500 * MIB, Some(Reason::StoreAlmostFull)),
+            (6900 * MIB, None, 3100 * MIB, None),
+            (7000 * MIB, None, 3000 * MIB, Some(Reason::StoreAlmostFull)),
+            (9000 * MIB, None, 1000 * MIB, Some(Reason::StoreFull)),
             (MIB, None, 0, Some(Reason::StoreFull)),
             (MIB, Some(MIB), 500 * MIB, None),
-            (20 * MIB, Some(MIB), 500 * MIB, Some(Reason::StoreAlmostFull)),
+            (4 * MIB, Some(MIB), 500 * MIB, Some(Reason::StoreAlmostFull)),
             (MIB, Some(4096), 500 * MIB, Some(Reason::StoreFull)),
         ] {
-            let mut state = State { space: Some(Space { used, below_limit, on_disk }), ..State::default() };
+            let space = Space { used, below_limit, below_stated: None, on_disk: Some(on_disk) };
+            let mut state = State { space: Some(space), ..State::default() };
             assert_eq!(reason(&mut state, 0), expected, "{:?}", state.space);
         }
     }

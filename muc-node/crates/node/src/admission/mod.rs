@@ -3,8 +3,10 @@
 //!
 //! A stanza that exceeds a limit is delayed, and the client's later stanzas to the same room wait behind it. A stanza is refused
 //! only if it would wait too long or the queue is full. Peer sites have their own limits, in [`peers`].
+//! [`capacity`] refuses writes while the store is filling up.
 
 mod backlog;
+pub(crate) mod capacity;
 mod limits;
 mod peers;
 mod queue;

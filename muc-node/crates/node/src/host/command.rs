@@ -5,8 +5,9 @@ use std::collections::VecDeque;
 
 use jid::BareJid;
 use warren_model::Now;
-use warren_room::command::{Error, Response, RoomCommand};
+use warren_room::command::{Error, PostOutcome, Response, RoomCommand};
 
+use crate::admission::capacity::Claim;
 use crate::host::RoomHost;
 use crate::host::barrier::Entry;
 use crate::host::hosted::{Cx, HostedRoom, State};
@@ -29,6 +30,14 @@ impl HostedRoom {
     /// Passes a command to the room. Does nothing unless the room is loaded and running.
     pub(super) fn run_command(&mut self, item: QueuedInput, cx: &mut Cx<'_>) {
         let (State::Live(room), InputKind::Command { command, .. }) = (&mut self.state, &item.kind) else { return };
+        let claim = match &**command {
+            RoomCommand::Post(post) => Some(Claim::of_post(post.text.len(), room.config())),
+            _ => None,
+        };
+        if claim.as_ref().is_some_and(|claim| !cx.shared.capacity.admits(claim)) {
+            return report(Some(&item), Some(Box::new(Ok(Response::Posted(PostOutcome::StoreFull)))), cx.out);
+        }
+        let written = cx.shared.capacity.written();
         let (mut effects, sent_before) = (Vec::new(), room.sent_bytes());
         let result = Some(Box::new(room.execute(command, cx.now, &mut effects)));
         let total = room.sent_bytes() - sent_before;
@@ -36,6 +45,9 @@ impl HostedRoom {
         self.room_due = room.next_deadline();
         let output = OutputSize { total, windowed: total };
         self.queue_effects(effects, Entry { item: Some(item), result, output, ..Entry::default() }, cx);
+        if let Some(claim) = &claim {
+            cx.shared.capacity.charge(claim, written);
+        }
     }
 }
 

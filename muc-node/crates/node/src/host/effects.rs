@@ -3,16 +3,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use jid::Jid;
 use warren_model::fault::injected;
 use warren_model::{RoomWrite, Routed, Row, WriteId};
-use warren_room::{Effect, Input, NewRoom, Room, Site};
+use warren_room::{Effect, Input, NewRoom, Room, Site, is_peer_join};
+use warren_store::estimated_row_bytes;
 use warren_xmpp::broadcast::{Output, PathState, ReplayMark};
 use warren_xmpp::direct::is_message_error;
 use warren_xmpp::{IqType, Kind, MessageType, Stanza, ns};
 
+use crate::admission::capacity::Claim;
 use crate::host::barrier::Entry;
 use crate::host::dedup::Status;
 use crate::host::hosted::{Cx, HostedRoom, PendingRead, State};
@@ -20,6 +23,9 @@ use crate::host::io::{Out, Received};
 use crate::host::queued_input::{InputKind, QueuedInput};
 use crate::host::window::OutputSize;
 use crate::host::{command, refuse};
+
+/// See [`HostedRoom::is_premature_sync`].
+const MIN_SYNC_PAUSE: Duration = Duration::from_secs(2);
 
 impl HostedRoom {
     /// Handles an input. The room must be live.
@@ -80,9 +86,37 @@ impl HostedRoom {
         {
             self.report_sender_path(from.domain().as_str(), cx);
         }
+        let claim = match self.room() {
+            Some(room) if cx.shared.capacity.is_tight() => Claim::of_stanza(stanza, room.config(), &cx.shared.site),
+            _ => None,
+        };
+        if let Some(claim) = &claim
+            && !cx.shared.capacity.admits(claim)
+        {
+            if !claim.is_repeated {
+                return self.refuse(&item, refuse::store_too_full, cx.out);
+            }
+            self.waiting_peers
+                .extend(stanza.head.from.as_ref().map(|from| (from.domain().as_str().into(), cx.now.mono)));
+            return self.refuse(&item, |_, _| None, cx.out);
+        }
+        if self.is_premature_sync(stanza, cx.now.mono) {
+            return self.refuse(&item, |_, _| None, cx.out);
+        }
         let is_from_user = peer_of(stanza, &cx.shared.site).is_none();
         let input = Input::Stanza(stanza.clone());
+        let written = cx.shared.capacity.written();
         self.feed_entry(input, Entry { item: Some(item), serves_user: is_from_user, ..Entry::default() }, cx);
+        if let Some(claim) = &claim {
+            cx.shared.capacity.charge(claim, written);
+        }
+    }
+
+    /// Whether `stanza` is the join of a peer whose message the store has just had no space for. The room notices that
+    /// gap and asks for a sync at once, which would repeat without a pause. An unanswered join makes the peer back off.
+    fn is_premature_sync(&self, stanza: &Stanza, now: Duration) -> bool {
+        let dropped_at = stanza.head.from.as_ref().and_then(|from| self.waiting_peers.get(from.domain().as_str()));
+        dropped_at.is_some_and(|at| now < *at + MIN_SYNC_PAUSE) && is_peer_join(stanza)
     }
 
     /// Acknowledges a stanza to the node that forwarded it, without passing it to the room. The acknowledgement waits
@@ -273,6 +307,7 @@ impl HostedRoom {
         let lazy = self.lazy.take();
         let rows = if lazy.is_empty() { rows } else { lazy.iter().map(|lazy| lazy.row.clone()).chain(rows).collect() };
         self.pending_writes.push_back((write_id, lazy));
+        cx.shared.capacity.count_write(rows.iter().map(estimated_row_bytes).sum());
         let (shard, epoch, fresh) = (self.shard, self.epoch, std::mem::take(&mut self.fresh));
         cx.out.push_back(Out::Write(RoomWrite { write_id, room, shard, epoch, fresh, routed, rows }));
         Some(write_id)

@@ -117,6 +117,8 @@ pub(super) struct HostedRoom {
     pub unwritten: Vec<LazyRow>,
     /// The remote domains that were last reported to the room as suspect or unreachable, with that state.
     pub reported_paths: BTreeMap<Box<str>, PathState>,
+    /// When a stanza of each peer was last dropped for lack of space in the store.
+    pub waiting_peers: BTreeMap<Box<str>, Duration>,
     pub replays: BTreeMap<Box<str>, Replay>,
     pub next_replay: u64,
     pub reads: BTreeMap<ReadId, PendingRead>,
@@ -158,6 +160,7 @@ impl HostedRoom {
             pending_writes: VecDeque::new(),
             unwritten: Vec::new(),
             reported_paths: BTreeMap::new(),
+            waiting_peers: BTreeMap::new(),
             replays: BTreeMap::new(),
             next_replay: 0,
             reads: BTreeMap::new(),

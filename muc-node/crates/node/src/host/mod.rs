@@ -58,6 +58,7 @@ use warren_xmpp::broadcast::PathState;
 pub use io::{Epochs, FaultInjection, Settings};
 pub(crate) use io::{Out, Received};
 
+use crate::admission::capacity::Capacity;
 use deadlines::Deadlines;
 use hosted::{Cx, HostedRoom, RoomKey, State};
 use peer_links::Recoveries;
@@ -313,6 +314,14 @@ impl RoomHost {
     /// Approximate total bytes that all rooms have sent to users. The counter wraps around.
     pub(crate) fn sent_bytes(&self) -> usize {
         self.shared.sent_bytes
+    }
+
+    pub(crate) fn capacity(&self) -> &Capacity {
+        &self.shared.capacity
+    }
+
+    pub(crate) fn capacity_mut(&mut self) -> &mut Capacity {
+        &mut self.shared.capacity
     }
 
     /// The shards that this node owns, with their epochs.

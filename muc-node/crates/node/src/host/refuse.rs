@@ -63,6 +63,14 @@ pub(super) fn queue_full(room: &BareJid, stanza: &Stanza) -> Option<Bytes> {
     try_later(room, stanza, "the room is overloaded: try again later")
 }
 
+/// The store keeps its remaining space for other writers. A presence update gets no error, which would end its session.
+pub(super) fn store_too_full(room: &BareJid, stanza: &Stanza) -> Option<Bytes> {
+    if stanza.head.kind() == Kind::Presence && !stanza.content.has("x", ns::MUC) {
+        return None;
+    }
+    try_later(room, stanza, "this was not stored, because the service's store is too full: tell its administrator")
+}
+
 /// The stanza was refused before, and the error may not have reached its sender.
 pub(super) fn refused_before(room: &BareJid, stanza: &Stanza) -> Option<Bytes> {
     try_later(room, stanza, "this was not accepted: try again")

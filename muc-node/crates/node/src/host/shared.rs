@@ -8,6 +8,7 @@ use warren_model::{Shard, WriteId};
 use warren_room::{Effect, ReadId, Site};
 use warren_xmpp::broadcast::PathState;
 
+use crate::admission::capacity::Capacity;
 use crate::host::hosted::RoomKey;
 use crate::host::io::{Epochs, Settings};
 use crate::host::ownership::Freeze;
@@ -37,6 +38,7 @@ pub(super) struct Shared {
     /// See [`crate::host::RoomHost::sent_bytes`].
     pub sent_bytes: usize,
     pub window: Window,
+    pub capacity: Capacity,
     /// Bytes of the stanzas that back-pressure has deferred in all rooms. While the host runs code for one room, that
     /// room's share is temporarily subtracted.
     pub deferred_bytes: usize,
@@ -58,6 +60,7 @@ impl Shared {
             effects: Vec::new(),
             sent_bytes: 0,
             window: Window::default(),
+            capacity: Capacity::default(),
             deferred_bytes: 0,
             last_write_id: 0,
             last_read: 0,

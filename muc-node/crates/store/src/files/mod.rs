@@ -27,7 +27,7 @@ use crate::postgres::{PostgresAccounts, Workload};
 use crate::sql::read::decode_first;
 use crate::sql::{self, Columns, Field, Statement, Value};
 use crate::sqlite::SqliteAccounts;
-use crate::{Options, PostgresOptions, QueryResult, StoreError, accounts};
+use crate::{BulkSpace, Options, PostgresOptions, QueryResult, StoreError, accounts};
 
 /// A connection that can write files.
 pub(crate) trait Connection: accounts::Connection {
@@ -42,13 +42,14 @@ pub struct FileStore {
     connection: Box<dyn Connection>,
     is_remote: bool,
     needs_wal_check: bool,
+    space: BulkSpace,
 }
 
 impl FileStore {
     /// Uses the SQLite store at `path`.
     pub fn sqlite(path: impl Into<PathBuf>, options: Options) -> Self {
         let connection = Box::new(SqliteAccounts::new(path.into(), options));
-        Self { connection, is_remote: false, needs_wal_check: false }
+        Self { connection, is_remote: false, needs_wal_check: false, space: BulkSpace::default() }
     }
 
     /// Uses the PostgreSQL store at `dsn`.
@@ -61,7 +62,14 @@ impl FileStore {
             connection: Box::new(PostgresAccounts::new(dsn, options, Workload::Users)?),
             is_remote: true,
             needs_wal_check: true,
+            space: BulkSpace::default(),
         })
+    }
+
+    /// Refuses the uploads for which `space` does not suffice.
+    #[must_use]
+    pub fn within(self, space: BulkSpace) -> Self {
+        Self { space, ..self }
     }
 
     /// Reads a file's record ([`FileQuery::Get`]).

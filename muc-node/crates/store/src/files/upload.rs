@@ -20,6 +20,9 @@ pub enum UploadError {
     /// The file does not fit in the site's quota.
     #[error("the site's files take {used} of {limit} bytes")]
     SiteQuota { used: u64, limit: u64 },
+    /// The file would take space that the store keeps for messages.
+    #[error("the store has no space for the file")]
+    StoreFull,
     /// The upload does not exist, or is at another step.
     #[error("the upload slot is unknown, has expired or was already used")]
     NoSlot,
@@ -45,6 +48,9 @@ impl FileStore {
     ) -> Result<FileId> {
         let id = FileId::new(&self.key()?, random, uploader);
         let charged = size.max(MIN_CHARGED_BYTES);
+        if !self.space.has(charged) {
+            return Err(UploadError::StoreFull);
+        }
         self.write(|tx| {
             tx.execute(LOCK_USAGE, [])?;
             let used = tx.used_bytes(uploader.as_str())?;
@@ -127,6 +133,10 @@ impl FileStore {
     fn append_to(&mut self, id: FileId, variant: Variant, mut offset: u64, data: &[u8], expires_at: UnixMs) -> Result {
         for chunk in data.chunks(MAX_CHUNK_BYTES) {
             let _turn = Turn::wait();
+            // Concurrent uploads have each got their slot for the same space.
+            if !self.space.take(chunk.len() as u64) {
+                return Err(UploadError::StoreFull);
+            }
             offset = self.write(|tx| {
                 tx.advance(id, FileState::Uploading, FileState::Uploading, expires_at)?;
                 tx.add_chunk(id, variant, offset, chunk)

@@ -253,6 +253,10 @@ impl Backend for Postgres {
     fn trim_batches(&mut self, lane: Lane, released: Batch, awaited: &[Path]) -> Result<u64, CommitError> {
         retry_once!(self.writer, |wire| write::trim_batches(wire, lane, released, awaited))
     }
+
+    fn size_on_server(&mut self) -> Result<Option<u64>, StoreError> {
+        retry_once!(self.writer, |wire| write::database_size(wire))
+    }
 }
 
 impl Reader for PostgresReader {

@@ -247,6 +247,12 @@ fn describe_item(work: &Work) -> String {
     }
 }
 
+/// See [`crate::Backend::size_on_server`].
+pub async fn database_size(wire: &mut Wire) -> Result<Option<u64>, PgError> {
+    let rows = wire.call(Call::plain("SELECT pg_database_size(current_database())")).await?;
+    rows.first().map(scalar).transpose()
+}
+
 /// See [`super::PostgresCluster::dialback_secrets`].
 pub async fn dialback_secrets(
     wire: &mut Wire,

@@ -12,7 +12,7 @@ use crate::sql::read::{decode_all, decode_first};
 use crate::sql::tables::Table;
 use crate::sql::{Columns, Field, Statement, Value};
 use crate::sqlite::{self, SqliteAccounts};
-use crate::{DESTROYED_DOMAIN, Options, PostgresOptions, StoreError};
+use crate::{BulkSpace, DESTROYED_DOMAIN, Options, PostgresOptions, StoreError};
 
 /// A group commit may have to wait for one transaction. It therefore ends after this many blocks or postings.
 const MAX_BLOCKS_PER_TRANSACTION: usize = 8;
@@ -20,6 +20,8 @@ const MAX_POSTINGS_PER_TRANSACTION: usize = 16_384;
 /// A block beyond either limit gets no postings, so lookups return all of its messages.
 const MAX_BLOCK_BYTES: u64 = 1 << 20;
 const MAX_BLOCK_POSTINGS: usize = 16_384;
+/// The space that a posting takes, with its key in the database's index.
+const POSTING_BYTES: usize = 24;
 const ROOMS_PER_PAGE: usize = 1000;
 
 /// Returns the terms by which a message is found. The store cannot read payloads itself.
@@ -40,19 +42,32 @@ pub struct SearchIndex {
     dialect: &'static Dialect,
     terms_of: TermsOf,
     pub(super) is_remote: bool,
+    space: BulkSpace,
 }
 
 impl SearchIndex {
     /// Uses the SQLite store at `path`.
     pub fn sqlite(path: impl Into<PathBuf>, options: Options, terms_of: TermsOf) -> Self {
         let connection = Box::new(SqliteAccounts::new(path.into(), options));
-        Self { connection, dialect: sqlite::search::DIALECT, terms_of, is_remote: false }
+        Self { connection, dialect: sqlite::search::DIALECT, terms_of, is_remote: false, space: BulkSpace::default() }
     }
 
     /// Uses the PostgreSQL store at `dsn`.
     pub fn postgres(dsn: &str, options: PostgresOptions, terms_of: TermsOf) -> Result<Self, StoreError> {
         let connection = Box::new(PostgresAccounts::new(dsn, options, Workload::Background)?);
-        Ok(Self { connection, dialect: postgres::search::DIALECT, terms_of, is_remote: true })
+        Ok(Self {
+            connection,
+            dialect: postgres::search::DIALECT,
+            terms_of,
+            is_remote: true,
+            space: BulkSpace::default(),
+        })
+    }
+
+    /// Adds no blocks for which `space` does not suffice. Lookups then read those messages.
+    #[must_use]
+    pub fn within(self, space: BulkSpace) -> Self {
+        Self { space, ..self }
     }
 
     /// Lists the rooms of `domain` that have a complete block that is not indexed yet.
@@ -144,6 +159,10 @@ impl SearchIndex {
                 break;
             };
             let block = self.extract(room, next, low)?;
+            if !self.space.take((block.extracted_terms.min(MAX_BLOCK_POSTINGS) * POSTING_BYTES) as u64) {
+                has_more = false;
+                break;
+            }
             postings += block.extracted_terms;
             blocks.push(block);
             indexed = Some(next);

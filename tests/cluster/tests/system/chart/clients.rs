@@ -160,6 +160,18 @@ fn files_are_off_by_default_and_their_quota_follows_the_volume() {
 }
 
 #[test]
+fn nodes_know_the_capacity_of_the_charts_database() {
+    for (set, capacity) in [
+        ("storage.size=10Gi", json!("8192Mi")),
+        ("storage.size=1Gi,service.limits.roomsPerUser=5", json!("512Mi")),
+        ("service.limits.storeBytes=3Gi", json!("3Gi")),
+        ("database.secret=own", Value::Null),
+    ] {
+        assert_eq!(service(set)["limits"]["storeBytes"], capacity, "{set}");
+    }
+}
+
+#[test]
 fn routes_admit_the_largest_file() {
     let ingress = format!("{PUBLIC},{FILES},clients.ingress.enabled=true");
     for (set, size) in [

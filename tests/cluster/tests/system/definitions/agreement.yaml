@@ -40,6 +40,7 @@ MucService:
 - {with: *clients, fields: [files.enabled], valid: [true]}
 - {fields: [statusDetail], valid: [Transitions], invalid: [Sampled]}
 - {fields: [deletionPolicy], valid: [Orphan], invalid: [Cascade]}
+- {fields: [limits.storeBytes], valid: [0, 8Gi, 1Pi], invalid: [-1, 2Pi]}
 - {fields: [limits.maxRooms], valid: [null], invalid: [5]}
 - {fields: [allowedRooms.namespaces], valid: [{}, {from: All, selector: null}], invalid: [{from: Selector}, {selector: {}}]}
 - with: {transport: &s2s {component: null, s2s: {}}, recovery: {id: a}}

@@ -4,7 +4,9 @@
 use std::time::Duration;
 
 use jid::Jid;
+use warren_model::capacity::StoreSpace;
 use warren_model::{Ban, OutagePolicy, Seq, Shard};
+use warren_node::Input;
 use warren_node::admin::{Command, RoomCommand};
 use warren_store::{Incarnation, Model, Work};
 use warren_xmpp::Stanza;
@@ -321,6 +323,43 @@ fn restored_ship_is_told_if_the_hub_has_deleted_what_it_had_confirmed() {
     world.restart_with(SHIP, backup);
     world.advance(SETTLE);
     world.assert_reported(SHIP, "will not arrive here");
+}
+
+#[test]
+fn full_store_lets_a_peers_messages_wait_and_takes_its_urgent_ones() {
+    let set_used = |world: &mut World, site: usize, percent: u64| {
+        let space = Some(StoreSpace { used: percent << 30, capacity: 100 << 30 });
+        let now = world.now(site);
+        world.sites[site].handle(Input::StoreSpace { space, written: 0 }, now).unwrap();
+    };
+    for (full, other) in [(HUB, SHIP), (SHIP, HUB)] {
+        let mut world = World::with_users(STAR, &[HUB, SHIP]);
+        set_used(&mut world, full, 91);
+        world.chat(other, 20);
+        world.take_bytes();
+        world.advance(Duration::from_mins(10));
+        let bytes = world.take_bytes();
+        assert!(bytes < 1 << 20, "site {full}: {bytes} bytes in 10 minutes");
+
+        for (from, to) in [(other, full), (full, other)] {
+            let urgent =
+                "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
+            let (user, room, body) = (user(from, 0), room(from), format!("fire on {from}"));
+            world.inject(
+                from,
+                &format!("<message type='groupchat' from='{user}' to='{room}'><body>{body}</body>{urgent}</message>"),
+            );
+            world.advance(Duration::from_mins(1));
+            let has_arrived = world.log(to).0.iter().any(|row| String::from_utf8_lossy(&row.payload).contains(&body));
+            assert!(has_arrived, "site {full} is full: {body}");
+        }
+        assert!(world.numbers(full).is_empty());
+
+        set_used(&mut world, full, 50);
+        world.advance(SETTLE);
+        world.assert_has_all(full);
+        assert!(world.gap_notices(full).is_empty());
+    }
 }
 
 #[test]
