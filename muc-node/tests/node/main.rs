@@ -16,6 +16,7 @@ mod control;
 mod conversations;
 mod crowd;
 mod deleted_accounts;
+mod destroyed_rooms;
 mod docs;
 mod equal_sites;
 mod file_fleet;

@@ -1,4 +1,4 @@
-# XEP-0045 10.9: joins to a destroyed room get its alternate venue, and only the destroying owner may create it again
+# XEP-0045 10.9: joins to a destroyed room get its alternate venue, and only an owner may create it again
 site wonderland rooms.wonderland.lit creation=HomeUsers
 user alice alice@wonderland.lit/rabbit
 user hatter hatter@wonderland.lit/tea

@@ -16,6 +16,7 @@ mod creators;
 mod credentials;
 mod data;
 mod deletion;
+mod destroyed_rooms;
 mod directory;
 mod files;
 mod guests;
@@ -363,6 +364,7 @@ impl Accounts {
         }));
         runtime.spawn(sync::follow_changes(accounts.clone()));
         runtime.spawn(sync::delete_expired(accounts.clone()));
+        runtime.spawn(destroyed_rooms::delete_bookmarks(accounts.clone()));
         runtime.spawn(inbox::delete_outdated(accounts.clone()));
         runtime.spawn(known_networks::store_after_logins(accounts.clone()));
         runtime.spawn(receive(accounts.clone()));

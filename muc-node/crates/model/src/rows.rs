@@ -7,7 +7,7 @@ mod tombstone;
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
 
-pub use self::tombstone::{Tombstone, TombstoneClass};
+pub use self::tombstone::Tombstone;
 use crate::config::Affiliation;
 use crate::files::{FileChange, FileId};
 use crate::ids::{Epoch, Incarnation, RoomId, RoomInstance, Secret, Seq};
@@ -408,8 +408,7 @@ pub enum Row {
     Room(RoomRow),
     /// Removes the room with everything that belongs to it.
     RoomGone,
-    /// Inserts or replaces the [`Tombstone`] that reserves a destroyed room's address. Also deletes those
-    /// beyond [`TombstoneClass::max_per_shard`].
+    /// Inserts or replaces the record of a destroyed room.
     Tombstone(Tombstone),
     /// Replaces the vCard if the room exists. The value is canonically serialised XML, and an empty value removes the
     /// vCard.

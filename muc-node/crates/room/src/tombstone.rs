@@ -6,24 +6,42 @@ use bytes::Bytes;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
 use warren_model::UnixMs;
+use warren_model::conversation::is_conversation;
 use warren_model::rows::Tombstone;
 use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, error_reply, ns};
 
 use crate::io::Site;
 use crate::room::Room;
 
+/// The owners beyond this number get `gone` like anybody else, which keeps a tombstone small.
+const MAX_OTHER_OWNERS: usize = 64;
+
 /// Creates the record that reserves the address of the destroyed `room`. `owner` is the user who destroyed it, or
-/// `None` for an administrator.
+/// `None` for an administrator, in which case no owner may create it again.
 pub(crate) fn new(room: &Room, owner: Option<&BareJid>, alternate: Option<&BareJid>) -> Tombstone {
     let jid = room.info.jid();
     let destroyed_at = room.outbox.now().wall;
-    let owner_hash = owner.map(|owner| owner_hash(jid, destroyed_at, owner));
-    Tombstone { jid: jid.clone(), destroyed_at, alternate: alternate.cloned(), owner_hash }
+    let hash = |owner| owner_hash(jid, destroyed_at, owner);
+    let others = room.undeclared_owners().filter(|other| owner.is_some_and(|owner| owner != *other));
+    Tombstone {
+        jid: jid.clone(),
+        destroyed_at,
+        alternate: alternate.cloned(),
+        owner_hash: owner.map(hash),
+        other_owners: others.take(MAX_OTHER_OWNERS).map(hash).collect(),
+        is_private: is_private(room),
+    }
+}
+
+/// A conversation does not count, because no user can create a room at its address.
+pub(crate) fn is_private(room: &Room) -> bool {
+    let config = room.info.config();
+    (config.members_only || config.password.is_some()) && !is_conversation(room.info.jid())
 }
 
 /// Returns the `gone` error if `stanza` is a join to the reserved address of a destroyed room.
 ///
-/// Returns `None` for service administrators and for the owner who destroyed the room, so that they can create it
+/// Returns `None` for service administrators and for the room's former owners, so that they can create it
 /// again. Also returns `None` if the join comes from a federated room on another site. That room gets the usual error
 /// for a missing room, and so retries later.
 pub fn refuse_join(tombstone: &Tombstone, stanza: &Stanza, site: &Site, now: UnixMs) -> Option<Bytes> {
@@ -34,14 +52,15 @@ pub fn refuse_join(tombstone: &Tombstone, stanza: &Stanza, site: &Site, now: Uni
         return error_reply(&stanza.head, Some(jid.as_str()), ErrorType::Cancel, Condition::NotAcceptable, text);
     }
     let joins = stanza.head.type_ == PresenceType::Available && stanza.content.has("x", ns::MUC);
+    let hash = owner_hash(jid, *destroyed_at, &user);
     let exempt = stanza.content.has_ns(ns::FMUC)
         || site.is_admin(&user)
-        || tombstone.owner_hash == Some(owner_hash(jid, *destroyed_at, &user));
+        || tombstone.owner_hash == Some(hash)
+        || tombstone.other_owners.contains(&hash);
     if !joins || exempt || !tombstone.is_active(site.expiry_time(now)) {
         return None;
     }
-    let text =
-        format!("this room was destroyed; its address is reserved until {}", destroyed_at.plus(Tombstone::LIFETIME));
+    let text = format!("this room was destroyed; its address is reserved until {}", tombstone.reserved_until());
     let gone = Condition::Gone { new_address: alternate.as_ref().map(join_uri) };
     error_reply(&stanza.head, Some(jid.as_str()), ErrorType::Cancel, gone, Some(&text))
 }

@@ -31,7 +31,7 @@ impl VisitRun {
 /// | --- | --- | --- |
 /// | `Room` | inserts or replaces; `low` never decreases | its id is not the item's room; the address belongs to another room |
 /// | `RoomGone` | frees the address and deletes the room; a large archive is left to [`Work::Purge`] | never |
-/// | `Tombstone` | inserts or replaces by address, and prunes the shard's tombstones | never |
+/// | `Tombstone` | inserts or replaces by address | never |
 /// | `Occupant`, `Affiliation`, `Peering`, `Record` | inserts or replaces by key | the room is not stored |
 /// | `…Gone` | deletes, if present | never |
 /// | `Presence` | replaces the bytes, if the session exists | never |
@@ -254,6 +254,7 @@ pub fn estimated_row_bytes(row: &Row) -> usize {
         Row::Presence { presence, .. } => presence.len() + 64,
         Row::Log(l) | Row::UpsertLog(l) => l.payload.len() + 96,
         Row::Vcard(vcard) => vcard.len(),
+        Row::Tombstone(t) => t.jid.as_str().len() + 8 * t.other_owners.len(),
         Row::Record(r) => r.key.len() + r.body.len(),
         Row::File(_, FileChange::Chunk { data, checkpoint, .. }) => data.len() + checkpoint.len(),
         _ => 32,

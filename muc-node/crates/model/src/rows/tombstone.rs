@@ -11,6 +11,7 @@ use crate::UnixMs;
 /// a new room there and own it.
 ///
 /// It outlasts that reservation, because a peer can return at any time with the room's messages or with an old offer.
+/// The store therefore keeps it. It takes less space than one message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Tombstone {
     /// The room's address.
@@ -25,41 +26,26 @@ pub struct Tombstone {
     ///
     /// A copy of another site's room has no owner. If it was withdrawn, this is the version of the withdrawal.
     pub owner_hash: Option<u64>,
+    /// The hashes of the room's other owners, who may also recreate it.
+    pub other_owners: Vec<u64>,
+    /// Whether the room was members-only or had a password. Its address is then reserved for longer, and the accounts
+    /// delete their bookmarks of it.
+    pub is_private: bool,
 }
 
 impl Tombstone {
-    /// How long the address stays reserved.
+    /// How long the address of an open room stays reserved.
     pub const LIFETIME: Duration = Duration::from_hours(24);
+    /// The same for a private room, whose members may be away for weeks and would then join a stranger's room.
+    pub const PRIVATE_LIFETIME: Duration = Duration::from_hours(30 * 24);
 
-    /// The class whose limit applies to this tombstone.
-    pub fn class(&self) -> TombstoneClass {
-        match self.owner_hash {
-            None => TombstoneClass::Administrator,
-            Some(_) if self.jid.as_str().contains('%') => TombstoneClass::Source,
-            Some(_) => TombstoneClass::Owner,
-        }
+    /// The end of the reservation.
+    pub fn reserved_until(&self) -> UnixMs {
+        self.destroyed_at.plus(if self.is_private { Self::PRIVATE_LIFETIME } else { Self::LIFETIME })
     }
 
     /// Whether the address is still reserved.
     pub fn is_active(&self, now: UnixMs) -> bool {
-        now < self.destroyed_at.plus(Self::LIFETIME)
-    }
-}
-
-/// The cause of a destruction. The store limits each class separately, so that none displaces another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum TombstoneClass {
-    /// An administrator, or the deletion of a `FederatedRoom`.
-    Administrator,
-    /// One of the room's owners.
-    Owner,
-    /// The source of a copy, by a withdrawal. The name of such a copy has the form `NAME%DOMAIN`.
-    Source,
-}
-
-impl TombstoneClass {
-    /// The store keeps this many of the newest tombstones in each shard.
-    pub fn max_per_shard(self) -> usize {
-        if self == Self::Owner { 64 } else { 1024 }
+        now < self.reserved_until()
     }
 }

@@ -152,6 +152,10 @@ pub(crate) fn destroy_if_abandoned(room: &mut Room) {
         |creation: &UserCreated| creation.temporary || creation.provisional && !room.log.may_have_messages();
     let abandoned = room.lifecycle.take_abandoned() && room.info.creation().is_some_and(is_disposable);
     if !room.lifecycle.is_closed() && (abandoned || room.info.is_locked()) && !room.occupants.any_local() {
+        if crate::tombstone::is_private(room) {
+            let owner = room.undeclared_owners().next().cloned();
+            destroy::reserve_address(room, owner.as_ref(), None);
+        }
         destroy::destroy_room(room, Deletion::Abandoned, None, None, None);
     }
 }

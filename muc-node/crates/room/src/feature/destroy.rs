@@ -47,7 +47,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 }
 
 /// Stores a tombstone, which prevents other users from creating a room at this address for a while. Call this before
-/// destroying a room at the request of an owner or an administrator. `owner` is `None` for an administrator.
+/// destroying a private room, or any room at the request of an owner or an administrator. `owner` is `None` for an administrator.
 pub(super) fn reserve_address(room: &mut Room, owner: Option<&BareJid>, alternate: Option<&BareJid>) {
     // Two kinds of room need no reservation. A locked room is new, and only its creator knows it. An on-demand room
     // only mirrors a room of another site.

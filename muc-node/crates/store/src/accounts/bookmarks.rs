@@ -1,10 +1,12 @@
 //! The rooms that appear in bookmarks although no FederatedRoom declares them: copies, and users' rooms for all sites.
+//! Also the destroyed rooms that must disappear from them.
 
 use jid::BareJid;
 use warren_model::{Affiliation, BookmarkFor};
 
-use super::Snapshot;
+use super::{Snapshot, Transaction};
 use crate::StoreError;
+use crate::sql::write::localpart;
 use crate::sql::{Columns, Field, Statement};
 
 /// A room with the record [`warren_model::RecordRow::BOOKMARK`].
@@ -46,5 +48,27 @@ impl Snapshot<'_> {
                    JOIN room ON room.id = room_record.room JOIN affiliation ON affiliation.room = room.id \
                    WHERE room_record.key = 'bookmark' AND affiliation.jid = ?1";
         self.query(Statement::new(sql, [entry.value()]), |c: &mut Columns| Ok((c.get()?, c.get()?)))
+    }
+}
+
+impl Snapshot<'_> {
+    /// Lists up to `max` destroyed private rooms for which [`Transaction::delete_bookmarks_of`] is due.
+    pub fn destroyed_with_bookmarks(&mut self, max: usize) -> Result<Vec<BareJid>, StoreError> {
+        self.query(Statement::new("SELECT jid FROM tombstone WHERE has_bookmarks LIMIT ?1", [max.into()]), Columns::get)
+    }
+}
+
+impl Transaction<'_> {
+    /// Deletes the items of `collection` for a destroyed room. It spares the accounts of `domain` that belong to a new
+    /// room at that address, because they may have bookmarked that one.
+    pub fn delete_bookmarks_of(&mut self, room: &BareJid, collection: &str, domain: &str) -> Result<(), StoreError> {
+        self.execute("UPDATE tombstone SET has_bookmarks = false WHERE jid = ?1", [room.value()])?;
+        let sql = "SELECT account FROM account_item WHERE collection = ?1 AND id = ?2 AND account || '@' || ?3 NOT IN \
+                   (SELECT jid FROM affiliation JOIN room ON room.id = affiliation.room \
+                   WHERE room.domain = ?4 AND room.localpart = ?5)";
+        let params =
+            [collection.into(), room.value(), domain.into(), room.domain().as_str().into(), localpart(room).into()];
+        let accounts = self.query(Statement::new(sql, params), Columns::get::<String>)?;
+        accounts.iter().try_for_each(|account| self.delete_item(account, collection, room.as_str()))
     }
 }

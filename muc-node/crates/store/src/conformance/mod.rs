@@ -60,7 +60,7 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
     duplicate_log_position_rejects_the_whole_group(&mut fixture.open());
     constraint_violations_are_rejected(&mut fixture.open());
     rooms::destroying_a_room_deletes_all_its_rows(&mut fixture.open());
-    rooms::tombstones_outlast_their_reservation_and_are_bounded(&mut fixture.open());
+    rooms::tombstones_are_replaced_by_address_and_never_displaced(&mut fixture.open());
     rooms::duplicate_foreign_ids_are_ignored(&mut fixture.open());
     batches_are_trimmed_up_to_the_awaited_watermarks(&mut fixture.open());
     undelivered::store_takeover_records_undelivered_positions(&mut fixture.open());

@@ -367,43 +367,33 @@ pub(super) fn rooms_are_listed(store: &mut dyn Backend) {
     assert_eq!(occupied, ["a@other.example", "a@rooms.example", "b@rooms.example"].map(bare));
 }
 
-pub(super) fn tombstones_outlast_their_reservation_and_are_bounded(store: &mut dyn Backend) {
-    use warren_model::rows::{Tombstone, TombstoneClass};
-    use warren_model::{Query, QueryResult, UnixMs};
+pub(super) fn tombstones_are_replaced_by_address_and_never_displaced(store: &mut dyn Backend) {
+    use warren_model::rows::Tombstone;
+    use warren_model::{Query, QueryResult};
 
-    const START: UnixMs = UnixMs(1_700_000_000_000);
     let lane = with_room(store);
-    let tombstone = |n: u64, owner_hash| Tombstone {
+    let tombstone = |n: u64| Tombstone {
         jid: bare(&format!("r{n}@rooms.example")),
-        destroyed_at: UnixMs(START.0 + n),
+        destroyed_at: UnixMs(NOW.0 + n),
         alternate: Some(bare("elsewhere@rooms.example")),
-        owner_hash,
+        owner_hash: Some(u64::MAX),
+        other_owners: vec![u64::MAX - 1, n],
+        is_private: true,
     };
-    let read = |store: &mut dyn Backend, n| match store.read(&Query::Room { jid: tombstone(n, None).jid, limits: ALL })
-    {
+    let read = |store: &mut dyn Backend| match store.read(&Query::Room { jid: tombstone(0).jid, limits: ALL }) {
         Ok(QueryResult::Room { tombstone, .. }) => tombstone.map(|found| *found),
         other => panic!("{other:?}"),
     };
-    let from_owners = (1..=TombstoneClass::Owner.max_per_shard() as u64 + 1).map(|n| tombstone(n, Some(u64::MAX)));
-    let rows = std::iter::once(tombstone(0, None)).chain(from_owners).map(Row::Tombstone);
+    let rows = (0..100).map(tombstone).map(Row::Tombstone);
     commit(store, lane, &[work(1, rows.chain([Row::RoomGone]).collect())]);
-    assert_eq!(read(store, 0), Some(tombstone(0, None)), "users cannot evict an administrator's tombstone");
-    assert_eq!((read(store, 1), read(store, 2)), (None, Some(tombstone(2, Some(u64::MAX)))));
-    let next_day = Tombstone { destroyed_at: START.plus(Tombstone::LIFETIME), ..tombstone(2, None) };
-    commit(store, lane, &[work(1, vec![Row::Tombstone(next_day.clone())])]);
-    assert_eq!((read(store, 0), read(store, 2)), (Some(tombstone(0, None)), Some(next_day)));
-
-    let copy = |n: u64| Tombstone { jid: bare(&format!("r{n}%ship.example@rooms.example")), ..tombstone(n, Some(n)) };
-    let copies = (0..=TombstoneClass::Source.max_per_shard() as u64).map(copy);
-    let next_week = START.plus(Tombstone::LIFETIME * 7);
-    let others = (0..100).map(|n| Tombstone { destroyed_at: next_week, ..tombstone(n, Some(n)) });
-    // Each row prunes its shard, so one transaction for all of them could exceed the store's timeout.
-    for rows in copies.chain(others).map(Row::Tombstone).collect::<Vec<_>>().chunks(25) {
-        commit(store, lane, &[work(1, rows.to_vec())]);
-    }
-    let is_kept = |store: &mut dyn Backend, n| {
-        let found = store.read(&Query::Room { jid: copy(n).jid, limits: ALL });
-        matches!(found, Ok(QueryResult::Room { tombstone: Some(_), .. }))
+    assert_eq!(read(store), Some(tombstone(0)));
+    let later = Tombstone {
+        jid: tombstone(0).jid,
+        owner_hash: None,
+        other_owners: Vec::new(),
+        is_private: false,
+        ..tombstone(7)
     };
-    assert!(!is_kept(store, 0) && is_kept(store, 1), "only further copies displace a copy's tombstone");
+    commit(store, lane, &[work(1, vec![Row::Tombstone(later.clone())])]);
+    assert_eq!(read(store), Some(later));
 }

@@ -4,7 +4,6 @@ mod backlog;
 mod cluster;
 mod files;
 mod read;
-mod tombstones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,6 +13,7 @@ use warren_model::backlog::DeletedBacklog;
 use warren_model::fault::injected;
 use warren_model::files::FileId;
 use warren_model::recovery::RecoveryRecord;
+use warren_model::rows::Tombstone;
 use warren_model::{
     AffiliationRow, Ban, Batch, Epoch, FmucKeyRow, Lane, LogKind, LogRow, Object, ObjectName, OccupantRow, Path,
     PeeringRow, RecordRow, RoomId, RoomRow, RoomWrite, Routed, Row, Seq, Shard, Undelivered, UnixMs,
@@ -41,7 +41,7 @@ pub struct Model {
     recoveries: BTreeMap<Box<str>, RecoveryRecord>,
     rooms: BTreeMap<RoomId, Arc<Room>>,
     addresses: BTreeMap<Address, RoomId>,
-    tombstones: tombstones::Tombstones,
+    tombstones: BTreeMap<BareJid, Tombstone>,
     files: BTreeMap<FileId, Arc<files::File>>,
     nodes: BTreeMap<Incarnation, NodeRow>,
     /// The owner and epoch of each shard that has ever had an owner.
@@ -396,7 +396,10 @@ impl Model {
                 }
                 return;
             }
-            Row::Tombstone(tombstone) => return self.tombstones.insert(shard, tombstone),
+            Row::Tombstone(tombstone) => {
+                self.tombstones.insert(tombstone.jid.clone(), tombstone.clone());
+                return;
+            }
             Row::File(file, change) => return self.change_file(id, *file, change),
             Row::UpsertLog(entry) => self.end_files(id, |seq| seq == entry.seq),
             _ => {}

@@ -2,7 +2,7 @@
 
 use jid::BareJid;
 use warren_model::Shard;
-use warren_model::rows::{Tombstone, TombstoneClass};
+use warren_model::rows::Tombstone;
 
 use super::{Columns, Corrupt, Field, Shim, Statement, Value};
 
@@ -12,37 +12,63 @@ pub const SHIM: Shim = Shim::Table {
     query: "SELECT domain AS jid, id AS destroyed_at, domain AS alternate, id AS owner_hash FROM room WHERE false",
 };
 
-/// Stores a tombstone, and deletes the oldest ones of its class and shard that exceed the limit. Only the node that owns a
-/// shard writes its tombstones, so nodes never wait for each other's row locks.
-pub fn write(shard: Shard, tombstone: &Tombstone) -> Vec<Statement<'_>> {
-    let Tombstone { jid, destroyed_at, alternate, owner_hash } = tombstone;
-    let shard = || Value::Int(shard.0.into());
-    let class = match tombstone.class() {
-        TombstoneClass::Administrator => "owner_hash IS NULL",
-        TombstoneClass::Owner => "owner_hash IS NOT NULL AND replace(jid, '%', '') = jid",
-        TombstoneClass::Source => "owner_hash IS NOT NULL AND replace(jid, '%', '') <> jid",
+/// Stands in for the columns of the reservation.
+pub const RESERVATION_SHIM: Shim =
+    Shim::Column { table: "tombstone", expression: "true AS is_private, CAST('' AS text) AS other_owners" };
+
+/// Expands to the migration step. An earlier release has not recorded whether a room was private, so all count as private.
+/// The bookmarks of an address that has a room again are that room's.
+macro_rules! reservation {
+    ($bool:literal) => {
+        concat!(
+            "ALTER TABLE tombstone ADD COLUMN is_private ",
+            $bool,
+            " NOT NULL DEFAULT true;
+             ALTER TABLE tombstone ADD COLUMN other_owners text NOT NULL DEFAULT '';
+             ALTER TABLE tombstone ADD COLUMN has_bookmarks ",
+            $bool,
+            " NOT NULL DEFAULT false;
+             UPDATE tombstone SET has_bookmarks = true WHERE jid NOT IN (SELECT localpart || '@' || domain FROM room);
+             CREATE INDEX tombstone_bookmarks ON tombstone (jid) WHERE has_bookmarks;
+             DROP INDEX tombstone_shard;"
+        )
     };
-    vec![
-        Statement::new(
-            "INSERT INTO tombstone (jid, shard, destroyed_at, alternate, owner_hash) VALUES (?1, ?2, ?3, ?4, ?5) \
-             ON CONFLICT (jid) DO UPDATE SET destroyed_at = excluded.destroyed_at, alternate = excluded.alternate, \
-             owner_hash = excluded.owner_hash",
-            [jid.value(), shard(), destroyed_at.value(), alternate.value(), owner_hash.value()],
-        ),
-        Statement::new(
-            format!(
-                "DELETE FROM tombstone WHERE shard = ?1 AND {class} AND jid NOT IN (SELECT jid FROM tombstone \
-                 WHERE shard = ?1 AND {class} ORDER BY destroyed_at DESC, jid DESC LIMIT ?2)"
-            ),
-            [shard(), tombstone.class().max_per_shard().into()],
-        ),
-    ]
+}
+pub(crate) use reservation;
+
+pub fn write(shard: Shard, tombstone: &Tombstone) -> Statement<'_> {
+    let Tombstone { jid, destroyed_at, alternate, owner_hash, other_owners, is_private } = tombstone;
+    let other_owners = other_owners.iter().map(u64::to_string).collect::<Vec<_>>().join(" ");
+    Statement::new(
+        "INSERT INTO tombstone (jid, shard, destroyed_at, alternate, owner_hash, other_owners, is_private, has_bookmarks) \
+         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?7) \
+         ON CONFLICT (jid) DO UPDATE SET destroyed_at = excluded.destroyed_at, alternate = excluded.alternate, \
+         owner_hash = excluded.owner_hash, other_owners = excluded.other_owners, is_private = excluded.is_private, \
+         has_bookmarks = tombstone.has_bookmarks OR excluded.has_bookmarks",
+        [
+            jid.value(),
+            Value::Int(shard.0.into()),
+            destroyed_at.value(),
+            alternate.value(),
+            owner_hash.value(),
+            Value::Text(other_owners.into()),
+            is_private.value(),
+        ],
+    )
 }
 
 pub fn select(jid: &BareJid) -> Statement<'_> {
-    Statement::new("SELECT jid, destroyed_at, alternate, owner_hash FROM tombstone WHERE jid = ?1", [jid.value()])
+    let sql = "SELECT jid, destroyed_at, alternate, owner_hash, other_owners, is_private FROM tombstone WHERE jid = ?1";
+    Statement::new(sql, [jid.value()])
 }
 
 pub fn read(c: &mut Columns) -> Result<Tombstone, Corrupt> {
-    Ok(Tombstone { jid: c.get()?, destroyed_at: c.get()?, alternate: c.get()?, owner_hash: c.get()? })
+    Ok(Tombstone {
+        jid: c.get()?,
+        destroyed_at: c.get()?,
+        alternate: c.get()?,
+        owner_hash: c.get()?,
+        other_owners: c.get::<String>()?.split(' ').filter_map(|hash| hash.parse().ok()).collect(),
+        is_private: c.get()?,
+    })
 }

@@ -75,6 +75,8 @@ const STEPS: &[Step] = &[
     ),
     Step::new("reserve the names of deleted accounts", crate::accounts::reserved::TABLE),
     Step::new("index all affiliations by user", crate::accounts::memberships::INDEX),
+    Step::new("reserve the addresses of private rooms", crate::sql::tombstone::reservation!("INTEGER"))
+        .with_shims(&[crate::sql::tombstone::RESERVATION_SHIM]),
 ];
 
 /// Returns the schema version after all `STEPS`.

@@ -231,7 +231,7 @@ impl GroupWriter<'_> {
         match row {
             Row::Room(r) => self.execute(write::room(shard, r)),
             Row::RoomGone => self.execute_all(destroy::destroy(room)),
-            Row::Tombstone(row) => self.execute_all(tombstone::write(shard, row)),
+            Row::Tombstone(row) => self.execute(tombstone::write(shard, row)),
             Row::Vcard(vcard) => self.execute(write::vcard(room, vcard)),
             Row::Occupant(o) => self.insert(&OCCUPANT, [Value::Int(id), o.jid.domain().as_str().into()], o),
             Row::OccupantGone { jid, nick } => self.run(
