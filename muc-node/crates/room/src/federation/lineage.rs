@@ -11,9 +11,6 @@ use warren_model::{Epoch, RecordRow, Seq, UnixMs};
 
 use crate::state::{Outbox, RoomInfo, RoomLog};
 
-/// A restore is recognised until the room has been written in this many later epochs.
-const MAX_EPOCHS: usize = 64;
-
 /// The state of the recovered messages that a site may have had, after both have forgotten when its period began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Doubt {
@@ -61,7 +58,8 @@ pub(super) struct Lineage {
     /// The earliest period of a hub that has since stopped being a peer.
     #[serde(default)]
     departed: Option<Period>,
-    /// The recent ownership epochs, oldest first, each with the last position that was logged before it.
+    /// The ownership epochs, oldest first, each with the last position that was logged before it. None is forgotten,
+    /// because a peer can return with an id from any. Only a restart or a move of the room adds one, of about 10 bytes.
     epochs: Vec<(Epoch, Seq)>,
     /// The position of the latest cut that the room has announced.
     announced_cut: Option<Seq>,
@@ -198,9 +196,6 @@ impl Lineage {
     /// room writes nothing.
     pub(super) fn on_append(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
         if self.epochs.last().map_or(self.access.periods().next().is_some(), |(epoch, _)| *epoch != info.epoch()) {
-            if self.epochs.len() >= MAX_EPOCHS {
-                self.epochs.remove(0);
-            }
             self.epochs.push((info.epoch(), log.loaded_head()));
             self.has_changed = true;
         }

@@ -313,6 +313,24 @@ fn restored_site_sends_all_that_it_has_logged_at_the_lost_positions() {
 }
 
 #[test]
+fn restore_is_recognised_after_any_number_of_restarts() {
+    let mut world = World::with_users(STAR, &[HUB, SHIP]);
+    world.chat(HUB, 1);
+    let backup = world.back_up(HUB);
+    world.chat(HUB, 5);
+    world.disconnect(SHIP, &[HUB]);
+    world.restart_with(HUB, backup);
+    for _ in 0..80 {
+        world.send_message(HUB, 0);
+        world.advance(Duration::from_secs(1));
+        let store = world.back_up(HUB);
+        world.restart_with(HUB, store);
+    }
+    world.reconnect(SHIP, HUB);
+    world.assert_has_all(SHIP);
+}
+
+#[test]
 fn restored_ship_is_told_if_the_hub_has_deleted_what_it_had_confirmed() {
     let mut world = World::with_users(STAR, &[HUB, SHIP]);
     world.chat(HUB, 1);
