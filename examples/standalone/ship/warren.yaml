@@ -30,6 +30,5 @@ spec:
     jidExposure: Real                    # headquarters receives the occupants' JIDs; only moderators see them
     uplink:
       mode: PrimaryPrimary
-      join: Always                       # stay joined while the room is empty, to keep the archive complete
       candidates:
       - {peer: hq, room: bridge}

@@ -18,7 +18,6 @@ kind: FederationPeer
 metadata: {name: hq}
 spec:
   domain: rooms.hq.example               # the domain of the peer's rooms
-  flavour: Warren                        # required by join: Always
   vouch: {domains: [hq.example]}         # the domains of the users that it may relay
 ---
 apiVersion: warren.chat/v1
@@ -29,5 +28,4 @@ spec:
   federation:
     jidExposure: Real                    # required: the peer learns the occupants' JIDs
     uplink:
-      join: Always                       # stay joined while the room is empty
       candidates: [{peer: hq, room: bridge}]

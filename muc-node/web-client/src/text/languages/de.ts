@@ -138,7 +138,7 @@ export default {
   leave: "Raum verlassen",
   leaveHint: "Der Raum verschwindet auf allen Geräten aus Ihrer Liste. Ungesendete Nachrichten werden verworfen.",
   destroy: "Raum löschen",
-  destroyHint: "Der Raum und seine Nachrichten werden für alle an diesem Standort unwiderruflich gelöscht.",
+  destroyHint: "Der Raum, seine Nachrichten und seine Kopien an anderen Standorten werden unwiderruflich gelöscht.",
   address: "Benutzername, Adresse oder @Domain",
   unknownAccount: (name) =>
     `Es gibt kein Konto „${name}“. Prüfen Sie die Schreibweise. Für alle bei einer Domain stellen Sie ihr ein @ voran.`,

@@ -131,7 +131,7 @@ const texts = {
   leave: "Leave the room",
   leaveHint: "The room disappears from your list on all devices. Unsent messages are discarded.",
   destroy: "Delete the room",
-  destroyHint: "This deletes the room and its messages for everyone on this site. It cannot be undone.",
+  destroyHint: "This deletes the room, its messages and its copies on other sites. It cannot be undone.",
   address: "Username, address or @domain",
   unknownAccount: (name: string) =>
     `There is no account “${name}”. Check the spelling. For everyone at a domain, write @ before it.`,

@@ -138,7 +138,7 @@ export default {
   leave: "Salir de la sala",
   leaveHint: "La sala desaparece de tu lista en todos los dispositivos. Los mensajes sin enviar se descartan.",
   destroy: "Eliminar la sala",
-  destroyHint: "La sala y sus mensajes se eliminarán para todos en esta sede. No se puede deshacer.",
+  destroyHint: "Se eliminarán la sala, sus mensajes y sus copias en otras sedes. No se puede deshacer.",
   address: "Usuario, dirección o @dominio",
   unknownAccount: (name) =>
     `No existe la cuenta «${name}». Comprueba cómo se escribe. Para todo un dominio, escribe @ delante.`,

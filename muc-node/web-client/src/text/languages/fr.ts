@@ -138,7 +138,7 @@ export default {
   leave: "Quitter le salon",
   leaveHint: "Le salon disparaît de votre liste sur tous vos appareils. Les messages non envoyés sont supprimés.",
   destroy: "Supprimer le salon",
-  destroyHint: "Le salon et ses messages seront définitivement supprimés pour tout le monde sur ce site.",
+  destroyHint: "Le salon, ses messages et ses copies sur les autres sites seront définitivement supprimés.",
   address: "Identifiant, adresse ou @domaine",
   unknownAccount: (name) =>
     `Le compte «\u00A0${name}\u00A0» n’existe pas. Vérifiez l’orthographe. Pour tout un domaine, faites-le précéder de @.`,
