@@ -113,7 +113,16 @@ impl<'a> Policy<'a> {
 
     /// What this room states to `peer`. A copy gets its restriction from its source, and a conversation has its members.
     pub fn restriction_for(self, peer: &BareJid) -> Option<Restriction> {
-        (!self.follows(peer) && !is_conversation(self.room)).then(|| Restriction::of(self.config))
+        let is_copy = self.follows(peer) || self.awaits_first_offer();
+        (!is_copy && !is_conversation(self.room)).then(|| Restriction::of(self.config))
+    }
+
+    /// A new copy joins with its [first configuration](crate::sharing::copy::initial_config), which admits no user.
+    fn awaits_first_offer(self) -> bool {
+        self.shares.source.is_none()
+            && self.config.members_only
+            && self.config.joins_always()
+            && self.config.owners.user_created.as_ref().is_some_and(|it| it.by.is_none() && !it.on_demand)
     }
 
     /// Compares this room's restriction with the one that `peer` has stated.

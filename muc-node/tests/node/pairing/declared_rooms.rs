@@ -94,7 +94,7 @@ async fn rooms_part_while_only_one_is_private_and_then_catch_up() {
         redeclare(second, PRIVATE).await;
         second.expect_once("ops", &["#ready", "#secret"]).await;
 
-        redeclare(first, "").await;
+        redeclare(first, "config: {membersOnly: false},").await;
         second.say("#later").await;
         expect_refusal(second, first).await;
         assert!(!marked(first, "ops").await.contains(&"later".to_owned()));

@@ -30,7 +30,8 @@ async fn messages_of_a_withdrawal_stay_on_the_hub() {
     hub.say("#after").await;
     ship.expect_once("ops", &["#after"]).await;
     ship.wait_for_finding("peer check hub", "archives: th").await;
-    assert_eq!(marked(ship, "ops").await, ["before", "after"]);
+    assert_eq!(marked(ship, "ops").await, ["after", "before"]);
+    assert!(!hub.node().log().contains("members-only on the peer"), "the hub has refused a new copy");
 }
 
 #[tokio::test]
@@ -49,13 +50,14 @@ async fn deleting_a_room_for_all_sites_deletes_its_copies_and_their_files() -> R
     let url = ship.upload(&mut cook, "menu.txt", b"soup").await?;
     cook.post_file(&ship.room("mess"), &url).await?;
     hub.wait_for(&format!("log {room}"), "menu.txt").await;
-    assert_eq!(ship.request("GET", &url, &[], &[]).await?.status, 200);
+    let browser = ship.web_login("alice").await?;
+    assert_eq!(browser.request("GET", &url).await?.status, 200);
 
     fleet.sites[TUG].stop().await;
     fleet.sites[HUB].ok(&format!("destroy {room} --yes")).await;
     cook.skip_to("deleted for all sites").await;
     expect_deleted(&fleet.sites[SHIP], "mess").await;
-    assert_ne!(fleet.sites[SHIP].request("GET", &url, &[], &[]).await?.status, 200);
+    assert_ne!(browser.request("GET", &url).await?.status, 200);
     fleet.sites[TUG].start().await;
     expect_deleted(&fleet.sites[TUG], "mess").await;
     Ok(())

@@ -18,7 +18,7 @@ use warren_model::fault::injected;
 use warren_model::{Epoch, Incarnation, Now};
 use warren_room::Site;
 use warren_xmpp::{
-    Condition, El, ErrorType, IqType, Kind, Stanza, StanzaError, StanzaWriter, error_reply, ns, result_reply,
+    Condition, ErrorType, IqType, Kind, Stanza, StanzaError, StanzaWriter, error_reply, ns, result_reply,
 };
 
 use self::exchange::{Collector, Reporter};

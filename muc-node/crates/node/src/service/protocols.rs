@@ -13,7 +13,7 @@ use warren_room::{Retry, Site, protocol};
 use warren_xmpp::broadcast::PathState;
 use warren_xmpp::{Content, El, Head, IqType, Stanza, StanzaWriter, ns};
 
-use crate::{Frame, Node, Request, config, delivery};
+use crate::{Frame, Node, config, delivery};
 
 const QUERY_ID: &str = "protocol";
 
