@@ -62,7 +62,7 @@ async fn moving_a_manifest_into_a_subdirectory_does_not_destroy_its_room() {
 
     let node = site.command().args(["--recursive"]).spawn();
     let _link = acceptor.accept(TIMEOUT).await.unwrap();
-    fs::remove_file(moved).unwrap();
+    fs::remove_dir_all(moved.parent().unwrap()).unwrap();
     let checked = check(&site, &[]).await;
     let preview = format!("would remove FederatedRoom default/tea and destroy {TEA}");
     assert!(checked.code == 0 && checked.out.contains(&preview), "{}", checked.out);
