@@ -1,6 +1,7 @@
 //! Federation with a site that runs the previous release, whose protocol number is lower.
 
 use warren_testkit::node::binary;
+use warren_testkit::poll::eventually;
 use warren_testkit::site::{Fleet, HUB, Site};
 
 const SHIP: usize = 1;
@@ -33,6 +34,11 @@ async fn upgrade(site: &mut Site) {
     site.start().await;
 }
 
+fn has_stored_number(site: &Site) -> bool {
+    let store = rusqlite::Connection::open(site.path("rooms.db")).unwrap();
+    store.query_row("SELECT count(*) > 0 FROM peer_protocol", [], |row| row.get(0)).unwrap()
+}
+
 async fn bodies(site: &Site) -> Vec<String> {
     let log = site.log("ops").await;
     let bodies = log.iter().filter_map(|entry| entry["body"].as_str());
@@ -52,20 +58,23 @@ async fn upgrade_in_turn(is_paired: bool, [first, second]: [usize; 2]) {
     let report = fleet.sites[first].ok(&check).await;
     assert!(report.contains(&format!("cannot federate with {older} until")), "{report}");
 
-    let newer = &mut fleet.sites[first];
-    upgrade(newer).await;
-    let advice = format!("upgrade {older}: {older} uses federation protocol 0");
-    newer.wait_for_finding("status", &advice).await;
+    upgrade(&mut fleet.sites[first]).await;
     let _old_user = fleet.sites[second].say("#old").await;
+    let advice = format!("upgrade {older}: {older} uses federation protocol 0");
+    fleet.sites[first].wait_for_finding("status", &advice).await;
     fleet.sites[first].say("#new 1").await;
     // The newer site must remember the cause while the other is unreachable.
+    eventually("the number is stored", async || has_stored_number(&fleet.sites[first])).await;
     fleet.cut(HUB, SHIP);
     fleet.sites[first].start().await;
     fleet.sites[first].say("#new 2").await;
     let status = fleet.sites[first].wait_for_finding("status", &advice).await;
     assert!(!status.contains("PeerUnreachable") && !status.contains("CopyDetached"), "{status}");
     fleet.heal(HUB, SHIP);
-    fleet.sites[second].wait_for_finding("status", "PeerUnreachable").await;
+    // An empty declared room of the previous release has left its hub, which therefore misses nothing.
+    if is_paired || second == SHIP {
+        fleet.sites[second].wait_for_finding("status", "PeerUnreachable").await;
+    }
     assert!(!bodies(&fleet.sites[first]).await.contains(&"#old".to_owned()));
     assert!(!bodies(&fleet.sites[second]).await.iter().any(|body| body.starts_with("#new")));
     assert!(!fleet.sites[second].run("status").await.out.contains("CopyDetached"));
