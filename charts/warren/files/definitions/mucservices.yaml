@@ -808,6 +808,12 @@ spec:
                     description: The OpenID Connect provider through which users log in.
                     nullable: true
                     properties:
+                      admitAnyone:
+                        description: |-
+                          Admits all users of a provider at which anybody can register, such as Google or gitlab.com. Such a provider needs
+                          this field, `allowedGroups` or `requiredClaims`. Default false.
+                        nullable: true
+                        type: boolean
                       allowedGroups:
                         description: |-
                           Only the members of one of these groups may log in, and stay logged in. At most 64 entries. Default: users need
@@ -1066,7 +1072,7 @@ spec:
                       optionalOldSelf: true
                       rule: "oldSelf.hasValue() && oldSelf.value() == self || [type(self) == int ? 0 : 24 * int(duration(self.replace('d', 'h'))) - 23 * int(duration(self.replace('d', 'ns')))].all(n, n > -1000000 && n <= 86400000000000)"
                   sessionLifetime:
-                    description: How long a browser stays logged in. 1m to 365d. Default 7d.
+                    description: How long a browser stays logged in after its last use. 1m to 365d. Default 7d.
                     maxLength: 32
                     maximum: 0.0
                     minimum: 0.0
@@ -3355,6 +3361,9 @@ spec:
                   oidc:
                     nullable: true
                     properties:
+                      admitAnyone:
+                        nullable: true
+                        type: boolean
                       allowedGroups:
                         items:
                           maxLength: 256
