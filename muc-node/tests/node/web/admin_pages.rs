@@ -228,7 +228,7 @@ async fn links_end_for_good_with_the_rights_or_the_password_of_their_creator() {
 }
 
 #[tokio::test]
-async fn invitation_names_a_damaged_link_a_lookalike_and_inherited_memberships() {
+async fn invitation_names_a_damaged_link_a_lookalike_and_a_reserved_name() {
     let (site, root) = start().await;
     let invite = async |form: &str| submit(site.addr, "/admin/invite", &root, form).await;
     let link = link_in(&invite("user=eve").await.body);
@@ -247,7 +247,7 @@ async fn invitation_names_a_damaged_link_a_lookalike_and_inherited_memberships()
     sam.send(&format!("<iq type='set' id='configure' to='{room}'>{query}</iq>")).await.unwrap();
     assert!(sam.skip_to("'configure'").await.contains("type='result'"));
     site.ok("account delete sam --yes").await;
-    assert!(invite("user=sam").await.body.contains("the name sam is reserved"));
+    assert!(invite("user=sam").await.body.contains("name sam is reserved"));
     site.ok("account release sam").await;
     let page = invite("user=sam").await.body;
     assert!(page.contains("/join/") && !page.contains("already a member"), "{page}");
