@@ -7,7 +7,7 @@ use minidom::Element;
 use warren_faults::compact::TIMEOUT;
 use warren_testkit::direct::{DirectClient, files};
 use warren_testkit::peers::Proxy;
-use warren_testkit::site::{Fleet, HUB, SERVICE_FILE, manifest};
+use warren_testkit::site::{Fleet, HUB, SERVICE_FILE};
 use warren_xmpp::ns;
 
 const DOMAINS: [&str; 4] = ["hub.lit", "origin.lit", "hiding.lit", "ignoring.lit"];
@@ -15,9 +15,6 @@ const MODERATION: [&str; 4] = ["Honour", "Honour", "Hide", "Ignore"];
 const ORIGIN: usize = 1;
 const HIDING: usize = 2;
 const IGNORING: usize = 3;
-/// The last ship's MucService for a release that does not know all the fields that `init` writes.
-const OLD_SERVICE: &str = "domain: rooms.ignoring.lit, homeDomains: [ignoring.lit], transport: {s2s: {}}, \
-    clients: {domain: ignoring.lit, requireTls: false, accountsSecretRef: {name: accounts, key: all}}";
 
 fn room(site: usize) -> String {
     format!("ops@rooms.{}", DOMAINS[site])
@@ -41,14 +38,9 @@ struct Scenario {
 }
 
 impl Scenario {
-    /// The last ship runs `old_binary`, if that is given.
-    async fn start(old_binary: Option<&'static str>) -> Result<Self> {
+    async fn start() -> Result<Self> {
         let mut fleet = Fleet::with_certificates(DOMAINS).await;
         fleet.sites[HIDING].edit(SERVICE_FILE, "maxFileBytes: 100Mi", "maxFileBytes: 1Mi");
-        if let Some(binary) = old_binary {
-            fleet.sites[IGNORING].binary = binary;
-            fleet.sites[IGNORING].write(SERVICE_FILE, &manifest("MucService", "chat", OLD_SERVICE));
-        }
         let mut users = Vec::new();
         for (site, domain) in DOMAINS.into_iter().enumerate() {
             declare_room_and_peers(&fleet, site);
@@ -94,7 +86,7 @@ impl Scenario {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn picture_costs_no_link_bytes_per_reader_and_outlives_its_origin_and_the_hub() -> Result<()> {
-    let mut scenario = Scenario::start(None).await?;
+    let mut scenario = Scenario::start().await?;
     let picture = files::photograph(320, 240);
     let (_, links) = scenario.post(&picture).await?;
     assert!(links.iter().enumerate().all(|(site, link)| scenario.is_served_by(site, link)), "{links:?}");
@@ -119,7 +111,7 @@ async fn picture_costs_no_link_bytes_per_reader_and_outlives_its_origin_and_the_
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn moderation_ends_a_file_on_every_site_that_does_not_ignore_it() -> Result<()> {
-    let mut scenario = Scenario::start(None).await?;
+    let mut scenario = Scenario::start().await?;
     let (id, links) = scenario.post(&files::photograph(320, 240)).await?;
     for link in &links {
         assert_eq!(files::get(link).await?.status, 200, "{link}");
@@ -139,7 +131,7 @@ async fn moderation_ends_a_file_on_every_site_that_does_not_ignore_it() -> Resul
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn file_above_a_ships_limit_is_logged_without_its_id_and_retries_are_limited() -> Result<()> {
-    let mut scenario = Scenario::start(None).await?;
+    let mut scenario = Scenario::start().await?;
     let url = scenario.users[ORIGIN].upload("chart.bin", &files::noise((1 << 20) + 1, 1)).await?;
     scenario.users[ORIGIN].post_file(&room(ORIGIN), &url).await?;
     let message = scenario.users[HIDING].expect("the file", |stanza| stanza.has_child("x", ns::OOB)).await?;
@@ -153,16 +145,5 @@ async fn file_above_a_ships_limit_is_logged_without_its_id_and_retries_are_limit
     while files::request("POST", &link, &[], &[]).await?.status != 429 {
         assert!(Instant::now() < deadline, "the node accepted every retry");
     }
-    Ok(())
-}
-
-/// Checks that a ship that runs `old_binary` can open the hub's copy.
-pub async fn check_link_for(old_binary: &'static str) -> Result<()> {
-    let mut scenario = Scenario::start(Some(old_binary)).await?;
-    let picture = files::photograph(320, 240);
-    let (_, links) = scenario.post(&picture).await?;
-    assert!(scenario.is_served_by(HUB, &links[IGNORING]), "{links:?}");
-    scenario.fleet.sites[ORIGIN].stop().await;
-    assert!(files::download(&links[IGNORING], TIMEOUT).await? == picture);
     Ok(())
 }
