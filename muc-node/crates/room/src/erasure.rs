@@ -14,7 +14,7 @@ use warren_xmpp::{Content, El, ns};
 
 use crate::feature::{Moderation, moderation_notice};
 use crate::ids::Keys;
-use crate::payload::{Message, Payload};
+use crate::payload::{Message, Payload, RoleChange};
 use crate::store_tools::{Author, prosody_occupant_id};
 
 pub use crate::feature::erased_users::ErasedUsers;
@@ -113,10 +113,12 @@ impl Erasure {
             }
         }
         // The log may have nothing else of a moderator, because joins and leaves expire.
-        for row in page.iter().filter(|row| row.kind == LogKind::Message && row.nick.is_empty()) {
-            if let Some(Payload::Message(notice)) = Payload::decode(&row.payload) {
-                self.has_moderated |= self.is_moderator_in(&notice.content, "retract");
-            }
+        for row in page.iter().filter(|row| row.kind == LogKind::Role || row.nick.is_empty()) {
+            self.has_moderated |= match Payload::decode(&row.payload) {
+                Some(Payload::Message(notice)) => self.is_moderator_in(&notice.content, "retract"),
+                Some(Payload::Role(change)) => self.is_actor_of(&change),
+                _ => false,
+            };
         }
         // An interrupted erasure may already have removed the author from an entry.
         let may_be_own = |row: &&LogRow| author.wrote(row) || row.jid.is_none() && row.ingress.is_none();
@@ -216,8 +218,19 @@ impl Erasure {
         self.nicks.contains(nick) && !self.nicks_of_others.contains(nick)
     }
 
+    fn is_actor_of(&self, change: &RoleChange) -> bool {
+        match &change.actor_id {
+            Some(id) => self.occupant_ids.contains(id),
+            None => change.actor.as_deref().is_some_and(|actor| self.has_nick(actor)),
+        }
+    }
+
     /// Tracks which of the user's nicknames another user has after `row`.
     fn follow_nicks(&mut self, row: &LogRow, is_by_user: bool) {
+        if row.kind == LogKind::ExpiredVisits {
+            // Any nickname may have returned to the user meanwhile.
+            self.nicks_of_others.clear();
+        }
         if row.jid.is_none() || !matches!(row.kind, LogKind::Join | LogKind::Leave | LogKind::Nick) {
             return;
         }
@@ -297,9 +310,12 @@ impl Erasure {
                 }
                 leave.actor = leave.actor.take().filter(|actor| !self.has_nick(actor));
             }
-            Payload::Role(change) if is_by_user || is_actor(change.actor.as_deref()) => {
+            Payload::Role(change) if is_by_user || self.is_actor_of(change) => {
                 change.reason = None;
-                change.actor = change.actor.take().filter(|actor| !self.has_nick(actor));
+                if self.is_actor_of(change) {
+                    change.actor = None;
+                    change.actor_id = None;
+                }
             }
             _ if is_by_user => {}
             _ => return Ok(None),

@@ -264,6 +264,9 @@ pub struct RoleChange {
     /// The nick of the occupant who made the change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub actor: Option<Box<str>>,
+    /// That occupant's id, by which an erasure recognises the actor after the joins have expired.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub actor_id: Option<Box<str>>,
     /// The occupant's presence is not broadcast after the change.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hidden: bool,

@@ -79,7 +79,8 @@ pub(crate) fn publish_role_change(
     let hidden = room.info.hides_role(role);
     let disappears = hidden && !occupant.hidden;
     let affiliation = room.affiliations.shown(occupant, &room.info);
-    let change = RoleChange { affiliation, role, reason, actor, hidden, disappears };
+    let actor_id = actor.as_deref().and_then(|nick| room.occupants.get(nick)).map(|actor| actor.occupant_id.clone());
+    let change = RoleChange { affiliation, role, reason, actor, actor_id, hidden, disappears };
     let logged = room.append(Entry {
         jid: Some(&jid),
         nick,

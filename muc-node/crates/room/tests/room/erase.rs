@@ -163,6 +163,8 @@ fn erasure_spares_another_moderator_who_had_the_same_nick() {
             "set",
             &format!("<moderate xmlns='{}' id='{id}'>{removal}</moderate>", ns::MODERATE),
         );
+        let mute = format!("<item nick='Dormouse' role='visitor'><reason>muted {reason}</reason></item>");
+        harness.send_iq(moderator, "set", &format!("<query xmlns='{}'>{mute}</query>", ns::MUC_ADMIN));
         let kick = format!("<item nick='Dormouse' role='none'><reason>kicked {reason}</reason></item>");
         harness.send_iq(moderator, "set", &format!("<query xmlns='{}'>{kick}</query>", ns::MUC_ADMIN));
         harness.leave(moderator, "Duty");
@@ -174,6 +176,6 @@ fn erasure_spares_another_moderator_who_had_the_same_nick() {
     };
     // A moderation is in its notice and in the tombstone.
     assert_eq!(["hidden before", "hidden after", "kicked before", "kicked after"].map(count), [2, 2, 1, 1]);
-    assert_eq!(count("Duty"), 6);
+    assert_eq!(["muted before", "muted after", "Duty"].map(count), [1, 1, 8]);
     assert!(!harness.log_contains("erased"));
 }
