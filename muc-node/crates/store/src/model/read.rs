@@ -86,7 +86,7 @@ impl Model {
         let rooms = || self.addresses.values().filter_map(|id| self.rooms.get(id));
         let entries = rooms().flat_map(|room| room.affiliations.values().map(move |row| (&room.row.jid, row)));
         let entries = entries.filter(|(_, row)| row.jid == *user || others.contains(&row.jid));
-        let key = format!("{} {user}", warren_model::RecordRow::DISMISSAL);
+        let key = format!("{} {user}", RecordRow::DISMISSAL);
         let dismissing = rooms().filter(|room| room.records.contains_key(key.as_str()));
         warren_model::query::Memberships {
             entries: entries.map(|(room, row)| (room.clone(), row.clone())).collect(),
