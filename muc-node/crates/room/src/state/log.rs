@@ -152,7 +152,7 @@ impl RoomLog {
         self.last_at
     }
 
-    /// False only if the log certainly has neither a message nor a subject. Loading examines only the newest rows.
+    /// False only if the log certainly has neither a message nor a subject.
     pub(crate) fn may_have_messages(&self) -> bool {
         self.last_message_at > UnixMs(0) || self.subject.is_some()
     }
