@@ -24,8 +24,8 @@ use crate::host::queued_input::{InputKind, QueuedInput};
 use crate::host::window::OutputSize;
 use crate::host::{command, refuse};
 
-/// See [`HostedRoom::is_premature_sync`].
-const MIN_SYNC_PAUSE: Duration = Duration::from_secs(2);
+/// See [`HostedRoom::is_premature_sync`]. Each sync repeats a page of the backlog, and urgent messages wait for the next.
+const MIN_SYNC_PAUSE: Duration = Duration::from_secs(15);
 
 impl HostedRoom {
     /// Handles an input. The room must be live.
@@ -100,7 +100,7 @@ impl HostedRoom {
                 .extend(stanza.head.from.as_ref().map(|from| (from.domain().as_str().into(), cx.now.mono)));
             return self.refuse(&item, |_, _| None, cx.out);
         }
-        if self.is_premature_sync(stanza, cx.now.mono) {
+        if cx.shared.capacity.is_tight() && self.is_premature_sync(stanza, cx.now.mono) {
             return self.refuse(&item, |_, _| None, cx.out);
         }
         let is_from_user = peer_of(stanza, &cx.shared.site).is_none();
