@@ -116,6 +116,8 @@ fn room_stays_accepted_while_its_service_and_its_peer_lack_a_secret() {
     spec["transport"] = json!({"s2s": {"requireTls": false}});
     spec["store"] = json!({"postgres": {"dsnSecretRef": {"name": "s", "key": "k"}}});
     cluster.apply(Service, "chat/rooms", spec);
+    let auth = json!({"mechanism": "Dialback"});
+    cluster.apply(Peer, "chat/talk", json!({"domain": "talk.lit", "vouch": {"any": true}, "auth": auth}));
     let before = cluster.item("tea");
     assert!(matches!(before.verdict, Verdict::Accepted(_)), "{before:?}");
     cluster.delete_secret("chat/s");
