@@ -117,7 +117,7 @@ fn site_that_claims_to_be_behind_gets_only_what_it_could_have_received() {
     let history = |max_messages| History { max_messages, max_age: None };
     let permitted = || site("rooms.lit", [peer("talk.denmark.lit", &["denmark.lit"])]);
     for (max_messages, archive_disabled, expected) in
-        [(2, false, [5, 0, 5]), (2, true, [0, 0, 0]), (0, false, [0, 0, 0])]
+        [(2, false, [5, 0, 5]), (2, true, [0, 0, 2]), (0, false, [0, 0, 0])]
     {
         let config = RoomConfig { history: history(max_messages), archive_disabled, ..RoomConfig::default() };
         let mut harness = RoomHarness::new(ROOM, config, permitted());

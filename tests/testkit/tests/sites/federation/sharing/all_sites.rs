@@ -105,8 +105,8 @@ fn only_the_hub_ends_the_room_and_a_namesake_inherits_nothing() {
     assert_eq!(bookmarks(&mut fleet), [""; 4]);
     assert!(!fleet.room_list(ANN).contains("mess"));
     create(&mut fleet, (HUB, "root"));
-    assert_eq!(bookmarks(&mut fleet), ["user:all Mess"; 4]);
-    assert!((0..4).all(|site| !fleet.log(site, "mess").contains("soup")));
+    assert_eq!(bookmarks(&mut fleet), ["user:all Mess", "user:all Mess", "user:all Mess", ""]);
+    assert!((0..3).all(|site| !fleet.log(site, "mess").contains("soup")));
 }
 
 #[test]

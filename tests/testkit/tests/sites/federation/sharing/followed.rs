@@ -117,6 +117,7 @@ fn site_cannot_read_a_room_that_was_not_shared_with_it() {
 fn name_in_use_is_reported_on_both_sites_and_never_merged() {
     let mut fleet = Fleet::new(1);
     fleet.join((1, "ann"), "ops");
+    fleet.configure((1, "ann"), "ops", "persistentroom", "0");
     fleet.say((1, "ann"), "ops", "local talk");
     fleet.declare(HUB, "ops", open());
     assert_has(&fleet.problems(1), "another room already has this name");
