@@ -71,7 +71,8 @@ async fn peer_gets_dialback_only_if_its_manifest_names_it() {
     let mut site = plain_site().await;
     for undecided in ["", "auth: {requireTls: false}"] {
         declare_peer(&site, undecided);
-        site.assert_fails("check manifests", "write auth: {mechanism: External}").await;
+        let checked = site.run("check manifests").await;
+        assert!(checked.code == 1 && checked.out.contains("write auth: {mechanism: External}"), "{}", checked.out);
         site.assert_fails("serve --manifests manifests --admin off", "AuthUndecided").await;
         assert!(!site.path("rooms.db").exists(), "an upgrade must stop before it migrates the store");
     }

@@ -86,8 +86,12 @@ impl Fixture {
         !self.send("iq type='get'", EVE, &format!("{room}/eve"), &ping).await.contains("<error")
     }
 
-    async fn expect_removal(&mut self, status: &str) {
-        let is_removal = |it: &Element| it.attr("to") == Some(EVE) && it.attr("type") == Some("unavailable");
+    /// After a crash, the node may resend an earlier removal from another room.
+    async fn expect_removal(&mut self, room: &str, status: &str) {
+        let occupant = format!("{room}/eve");
+        let is_removal = |it: &Element| {
+            it.attr("from") == Some(&occupant) && it.attr("to") == Some(EVE) && it.attr("type") == Some("unavailable")
+        };
         let removal = String::from(&self.link.expect("Eve's removal", TIMEOUT, is_removal).await.unwrap());
         assert!(removal.contains(status), "{removal}");
     }
@@ -151,7 +155,7 @@ async fn occupant_is_removed_when_the_site_closes() {
     assert!(site.list(EVE).await.contains(ROOM), "a service without accounts is open");
     assert!(!site.join(EVE, ROOM).await.contains("<error"));
     site.restart(Some("")).await;
-    site.expect_removal("322").await;
+    site.expect_removal(ROOM, "322").await;
     site.say("jam").await;
     assert!(!site.is_joined(ROOM).await);
     let is_leak = |it: &Element| it.attr("to") == Some(EVE) && it.attr("id") == Some("jam");
@@ -170,7 +174,7 @@ async fn open_to_admits_further_domains_until_it_is_removed() {
     site.site.write_manifest("hall.yaml", &room_manifest("hall", "openTo: ['*']"));
     site.site.write_manifest("den.yaml", &room_manifest("den", MEMBER));
     site.restart(Some("")).await;
-    site.expect_removal("322").await;
+    site.expect_removal(ROOM, "322").await;
     let list = site.list(EVE).await;
     assert!(list.contains(hall) && list.contains(den) && !list.contains(ROOM), "{list}");
     for room in [hall, den] {
@@ -179,7 +183,7 @@ async fn open_to_admits_further_domains_until_it_is_removed() {
 
     site.site.write_manifest("hall.yaml", &room_manifest("hall", ""));
     site.restart(Some("")).await;
-    site.expect_removal(hall).await;
+    site.expect_removal(hall, "322").await;
     assert!(site.is_joined(den).await);
 }
 
@@ -213,6 +217,6 @@ async fn only_an_admin_can_invite_a_stranger_who_is_then_a_member() {
 
     let removal = format!("<query xmlns='{}'><item jid='eve@verona.lit' affiliation='none'/></query>", ns::MUC_ADMIN);
     site.send("iq type='set'", ALICE, ROOM, &removal).await;
-    site.expect_removal("321").await;
+    site.expect_removal(ROOM, "321").await;
     assert!(!site.list(EVE).await.contains(ROOM));
 }
