@@ -43,8 +43,8 @@ fn each_setting_needs_its_permission() {
 
 #[test]
 fn tenants_archive_is_limited_only_if_the_service_sets_a_limit() {
-    let unlimited = validate(&tenant_site(json!({}), json!({})));
-    assert_eq!(unlimited.rooms[0].body.config.retention, warren_model::Retention::default());
+    let unlimited = tenant_site(json!({}), json!({}));
+    assert_eq!(validate(&unlimited).rooms[0].body.config.retention, Retention::default());
     for size in [json!("33Mi"), json!(0)] {
         let room = json!({"archive": {"maxBytes": size}});
         assert_eq!(reasons(&tenant_site(json!({}), room.clone())), []);

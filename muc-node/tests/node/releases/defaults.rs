@@ -58,7 +58,7 @@ async fn upgraded_site_deletes_only_where_a_manifest_sets_a_limit() {
 
 #[tokio::test]
 async fn omitting_the_archive_of_the_service_deletes_nothing() {
-    let restored = Fixture::named("0bb0108a/sqlite").restore("wonderland").await;
+    let restored = Fixture::named("e68484c4/sqlite-basic").restore("wonderland").await;
     // Only the rooms of users take their limits from the service.
     let own_limit = |manifest: &str| {
         let archive = if manifest.contains("title: tea\n") { "" } else { "  archive: {maxMessages: 0}\n" };
