@@ -42,6 +42,11 @@ pub enum Input {
     /// The links to these peer rooms are delaying stanzas. The caller reports this just before an [`Input::Tick`], and
     /// before a site's path is reported as up.
     LinkActivity(Vec<(BareJid, LinkActivity)>),
+    /// The node has dropped a message of a federated room for lack of space. That room will send it again.
+    PeerWaits {
+        /// The federated room.
+        peer: BareJid,
+    },
     /// A connection to a federated site has ended, and stanzas in both directions may be lost.
     LinkInterrupted {
         /// The site's domain.

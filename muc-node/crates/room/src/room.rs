@@ -211,6 +211,7 @@ impl Room {
             Input::LinkUnsent { remote, last_write } => self.federation().joins().on_link_unsent(&remote, last_write),
             Input::LinkInterrupted { remote } => self.federation().joins().on_link_interrupted(&remote),
             Input::PeeringChecked { peer, is_match } => self.federation().joins().on_peering_checked(&peer, is_match),
+            Input::PeerWaits { peer } => self.federation().joins().on_peer_waiting(&peer),
             Input::Fence => drop(self.append(Entry::new(LogKind::Waiting, Payload::Waiting(None)))),
             Input::Replay { remote, after } => {
                 self.delivery.start_catchup(Target::Path(remote), after, &self.info, &self.log, &mut self.outbox);

@@ -96,8 +96,12 @@ impl HostedRoom {
             if !claim.is_repeated {
                 return self.refuse(&item, refuse::store_too_full, cx.out);
             }
-            self.waiting_peers
-                .extend(stanza.head.from.as_ref().map(|from| (from.domain().as_str().into(), cx.now.mono)));
+            if stanza.head.kind() == Kind::Message
+                && let Some(from) = &stanza.head.from
+            {
+                self.waiting_peers.insert(from.domain().as_str().into(), cx.now.mono);
+                self.feed_room(Input::PeerWaits { peer: from.to_bare() }, None, cx);
+            }
             return self.refuse(&item, |_, _| None, cx.out);
         }
         if cx.shared.capacity.is_tight() && self.is_premature_sync(stanza, cx.now.mono) {
@@ -112,11 +116,13 @@ impl HostedRoom {
         }
     }
 
-    /// Whether `stanza` is the join of a peer whose message the store has just had no space for. The room notices that
-    /// gap and asks for a sync at once, which would repeat without a pause. An unanswered join makes the peer back off.
+    /// Whether `stanza` begins or ends a sync with a peer whose message the store has just had no space for. The room
+    /// would notice that gap and sync again without a pause. A sync that times out instead carries urgent messages in
+    /// both directions, and is followed by a backoff.
     fn is_premature_sync(&self, stanza: &Stanza, now: Duration) -> bool {
         let dropped_at = stanza.head.from.as_ref().and_then(|from| self.waiting_peers.get(from.domain().as_str()));
-        dropped_at.is_some_and(|at| now < *at + MIN_SYNC_PAUSE) && is_peer_join(stanza)
+        let is_subject = || stanza.head.type_ == MessageType::Groupchat && stanza.content.has("subject", ns::CLIENT);
+        dropped_at.is_some_and(|at| now < *at + MIN_SYNC_PAUSE) && (is_peer_join(stanza) || is_subject())
     }
 
     /// Acknowledges a stanza to the node that forwarded it, without passing it to the room. The acknowledgement waits

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use jid::{BareJid, Jid};
 use warren_federation::peering::Response;
 use warren_federation::wire::{self, peer_occupant_jid};
-use warren_federation::{Event, Fmuc, Loss, PeeringEvent, PeeringReason, Restriction, Resumed, protocol};
+use warren_federation::{Control, Event, Fmuc, Loss, PeeringEvent, PeeringReason, Restriction, Resumed, protocol};
 use warren_model::{Direction, PeeringState, PeeringStatus, Row};
 use warren_xmpp::{Condition, El, ErrorType, Kind, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
@@ -233,6 +233,15 @@ impl Joins<'_> {
             && self.sender().offered_extensions(peer).duplex
         {
             self.with_bulk_transfer(peer, |this| this.handle_end_of_sync(peer, fmuc));
+        }
+    }
+
+    /// The response to this room's join will not end while the store is too full. The room's own messages, which may be
+    /// alerts, must not wait for that.
+    pub(crate) fn on_peer_waiting(&mut self, peer: &BareJid) {
+        let awaits_response = |it: &Peering| it.direction() == Direction::Uplink && it.state() == PeeringState::Syncing;
+        if self.room.federation.peering(peer).is_some_and(awaits_response) {
+            self.handle_backlog(peer, &Fmuc { control: Some(Control::Backlog), ..Fmuc::default() });
         }
     }
 
