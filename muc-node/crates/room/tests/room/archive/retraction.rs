@@ -333,7 +333,7 @@ fn moderate_remotely(harness: &mut RoomHarness, id: &str) {
 /// Lets days pass, with one tick on each.
 fn pass_days(harness: &mut RoomHarness, days: std::ops::RangeInclusive<u32>) {
     for day in days {
-        harness.skip_to(crate::harness::NOW.mono + std::time::Duration::from_hours(24) * day);
+        harness.skip_to(crate::harness::NOW.mono + Duration::from_hours(24) * day);
         harness.handle(Input::Tick);
     }
 }
@@ -351,7 +351,7 @@ fn each_hidden_text_is_deleted_after_its_own_week() {
     }
     moderate_remotely(&mut harness, &ids[0]);
     moderate_remotely(&mut harness, &ids[2]);
-    harness.skip_to(crate::harness::NOW.mono + std::time::Duration::from_hours(3 * 24));
+    harness.skip_to(crate::harness::NOW.mono + Duration::from_hours(3 * 24));
     moderate_remotely(&mut harness, &ids[1]);
     assert!(harness.record_keys().contains(&warren_model::RecordRow::AWAKE.into()), "a restart must load the room");
     harness.restart();
