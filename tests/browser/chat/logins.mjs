@@ -1,8 +1,9 @@
 // How long a login lasts, and what a new password ends.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import http from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "./inspect.mjs";
-import { pushService } from "./push-service.mjs";
 import { PASSWORD } from "./site.mjs";
 import { addAccount, device, hq, test } from "./world.mjs";
 
@@ -24,7 +25,10 @@ test("an open tab outlasts the lifetime of a login", async () => {
 });
 
 test("a lost ntfy topic is shown until it is set up again", async () => {
-  await restartWith({ adminGroup: "admins", notifications: { ntfy: { url: pushService.origin } } });
+  const ntfy = http.createServer((_, response) => response.setHeader("connection", "close").end());
+  await once(ntfy.listen(0, "127.0.0.1").unref(), "listening");
+  const { port } = /** @type {import("node:net").AddressInfo} */ (ntfy.address());
+  await restartWith({ adminGroup: "admins", notifications: { ntfy: { url: `http://127.0.0.1:${port}` } } });
   await addAccount("nora", hq, "--groups", "admins");
   const user = await device("nora");
   await user.follow("#account a[href='/account']");
