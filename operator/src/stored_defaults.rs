@@ -41,7 +41,8 @@ mod tests {
 
     use super::*;
 
-    /// Whether `WhenOccupied` survives in a room with these managed fields, and this uplink in its last applied manifest.
+    /// Whether `WhenOccupied` survives in a room with these managed fields, and this uplink in its last applied
+    /// manifest.
     fn is_kept(fields: &[Value], applied: Option<Value>) -> bool {
         let managers: Vec<_> = fields.iter().map(|fields| json!({"fieldsV1": fields})).collect();
         let manifest = |uplink| json!({LAST_APPLIED: json!({"spec": {"federation": {"uplink": uplink}}}).to_string()});

@@ -86,7 +86,8 @@ pub struct Period {
     /// [`Present::head`] and [`Present::last_at`] at the start.
     pub head: Seq,
     last_at: UnixMs,
-    /// Where the entries of the period begin. In a first period, [`Present::before_history`] and [`Present::history_since`].
+    /// Where the entries of the period begin. In a first period, [`Present::before_history`] and
+    /// [`Present::history_since`].
     #[serde(default)]
     history: Option<Seq>,
     #[serde(default)]
@@ -224,7 +225,8 @@ impl<'peer> Reader<'_, 'peer> {
         if self.role == Role::Mirror || entry.is_own || is_subject {
             return true;
         }
-        // 6. Otherwise, the entry must lie in one of the site's periods or, during the first, in the present join history.
+        // 6. Otherwise, the entry must lie in one of the site's periods or, during the first, in the present join
+        //    history.
         self.is_in_current_period(current, entry)
             || self.ended.iter().any(|period| period.contains(entry))
             || self.is_in_join_history(entry)

@@ -111,7 +111,8 @@ impl<'a> Policy<'a> {
         matches!(self.flavour_hint(peer), FlavourHint::Auto | FlavourHint::Warren)
     }
 
-    /// What this room states to `peer`. A copy gets its restriction from its source, and a conversation has its members.
+    /// What this room states to `peer`. A copy gets its restriction from its source, and a conversation has its
+    /// members.
     pub fn restriction_for(self, peer: &BareJid) -> Option<Restriction> {
         let is_copy = self.follows(peer) || self.awaits_first_offer();
         (!is_copy && !is_conversation(self.room)).then(|| Restriction::of(self.config))

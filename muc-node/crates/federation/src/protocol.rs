@@ -1,4 +1,5 @@
-//! The protocol number that Warren sites share (docs/internals/protocol.md). Sites with different numbers exchange nothing.
+//! The protocol number that Warren sites share (docs/internals/protocol.md). Sites with different numbers exchange
+//! nothing.
 //!
 //! The elements that start an exchange state the number. Everything else answers one of them, or needs a sync.
 

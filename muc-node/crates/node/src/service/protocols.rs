@@ -1,8 +1,8 @@
-//! Learns the [protocol number](warren_room::protocol) of each peer, and cuts off a peer with another one. To the rooms,
-//! that is an outage.
+//! Learns the [protocol number](warren_room::protocol) of each peer, and cuts off a peer with another one. To the
+//! rooms, that is an outage.
 //!
-//! The service asks for a peer's features in two cases. A peer that is cut off may have been upgraded. And an empty room
-//! may join only a peer that is known to be Warren, because other software expects a user in a join.
+//! The service asks for a peer's features in two cases. A peer that is cut off may have been upgraded. And an empty
+//! room may join only a peer that is known to be Warren, because other software expects a user in a join.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -170,7 +170,7 @@ fn upstream() -> Value {
 }
 
 fn downstream() -> Value {
-    json!({"federation": {"jidExposure": "Real", "uplink": {"join": "WhenOccupied", "candidates": [{"peer": "other"}]}}})
+    json!({"federation": {"jidExposure": "Real", "uplink": {"candidates": [{"peer": "other"}]}}})
 }
 
 fn manifest(site: &World, name: &str, mut spec: Value) -> String {

@@ -1,7 +1,7 @@
 //! The downstream side of a peering (a federation of two rooms), which XEP-0289 (5.1, 5.4) calls the joining node. This
-//! room stays joined to a configured upstream room, or to other software as long as it has occupants of its own. After an outage or a lost
-//! stanza, it joins again and states the last id that it received. The upstream room then sends only the missing log
-//! entries.
+//! room stays joined to a configured upstream room, or to other software as long as it has occupants of its own. After
+//! an outage or a lost stanza, it joins again and states the last id that it received. The upstream room then sends
+//! only the missing log entries.
 
 use std::collections::BTreeSet;
 

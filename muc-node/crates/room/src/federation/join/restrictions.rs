@@ -47,7 +47,8 @@ impl Joins<'_> {
         }
     }
 
-    /// Handles the statement in a request for the archive. An equal site that was refused may since have joined another.
+    /// Handles the statement in a request for the archive. An equal site that was refused may since have joined
+    /// another.
     pub(in crate::federation) fn lift_mismatch(&mut self, peer: &BareJid, stated: Option<Restriction>) {
         if self.room.federation.restrictions.mismatch(self.policy(), peer).is_some()
             && self.policy().mismatch_with(peer, stated).is_none()

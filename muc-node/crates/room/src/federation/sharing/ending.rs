@@ -1,5 +1,6 @@
 //! How a copy loses its source. Only a current withdrawal ends a copy, and a destruction deletes it. If the source has
-//! merely vanished or forgotten it, the copy is *detached*: it keeps its members, its messages and its backlog, and waits for a new offer.
+//! merely vanished or forgotten it, the copy is *detached*: it keeps its members, its messages and its backlog, and
+//! waits for a new offer.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
