@@ -49,6 +49,7 @@ pub struct Turn {
 
 /// A groupchat message or subject.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent, and each is stored by its name")]
 pub struct Message {
     /// The sender's `id`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
