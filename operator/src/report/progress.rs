@@ -57,7 +57,7 @@ fn obstacles(observed: &Observed<'_>, conditions: &[Condition]) -> Vec<(String, 
         (Rollout::AwaitingTurn, _) => {
             Some((n::AWAITING_TURN, "waiting for other services to roll out the new release"))
         }
-        (Rollout::HeldBack, _) => Some((warren_crds::Reason::AuthUndecided.as_str(), HELD_BACK)),
+        (Rollout::HeldBack, _) => Some((Reason::AuthUndecided.as_str(), HELD_BACK)),
         (Rollout::Overdue, Some(failure)) if !is_fault(failure.reason) => {
             Some((n::PODS_NOT_READY, failure.message.as_str()))
         }

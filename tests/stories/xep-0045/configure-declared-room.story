@@ -30,6 +30,7 @@ alice sends
 alice receives
   <iq type='result' id='c3' from='rabbithole@rooms.wonderland.lit'/>
 alice sends
-  <iq type='get' id='d2' to='rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>
+  <iq type='get' id='d2' to='rabbithole@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>
 alice receives
-  <iq type='result' id='d2' from='rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#items'/></iq>
+  <iq type='result' id='d2' from='rabbithole@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'>{*}
+    <feature var='muc_hidden'/></query></iq>

@@ -1,6 +1,6 @@
 # XEP-0045 6.4, 6.5: a room answers disco#info and does not list its occupants
 site wonderland rooms.wonderland.lit
-room rabbithole@rooms.wonderland.lit title='Down the hole' members-only moderated owner=alice@wonderland.lit
+room rabbithole@rooms.wonderland.lit title='Down the hole' members-only moderated owner=alice@wonderland.lit member=hatter@wonderland.lit
 user alice alice@wonderland.lit/rabbit
 user hatter hatter@wonderland.lit/tea
 

@@ -74,6 +74,13 @@ hatter receives
     <registration-required xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></presence>
   <iq type='result' id='d1' from='den@rooms.wonderland.lit'>
     <query xmlns='http://jabber.org/protocol/disco#info'>{*}
+      <identity category='conference' type='text' name='den'/>
+      <feature var='muc_hidden'/><feature var='muc_membersonly'/></query></iq>
+alice sends
+  <iq type='get' id='d3' to='den@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>
+alice receives
+  <iq type='result' id='d3' from='den@rooms.wonderland.lit'>
+    <query xmlns='http://jabber.org/protocol/disco#info'>{*}
       <identity category='conference' type='text' name='The Den'/>
       <feature var='muc_hidden'/><feature var='muc_persistent'/><feature var='muc_membersonly'/></query></iq>
 hatter sends

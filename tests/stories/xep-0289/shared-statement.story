@@ -16,9 +16,10 @@ hamlet receives
 hatter sends
   <iq type='get' id='d2' to='rabbithole@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>
 hatter receives
-  <iq type='result' id='d2' from='rabbithole@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'>{*}
-    <x xmlns='jabber:x:data' type='result'>{*}<field var='muc#roominfo_description' type='text-single'>
-      <value>Tea</value></field></x></query></iq>
+  <iq type='result' id='d2' from='rabbithole@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'>
+    <identity category='conference' type='text' name='rabbithole'/>
+    <feature var='http://jabber.org/protocol/disco#info'/><feature var='http://jabber.org/protocol/muc'/>
+    <feature var='muc_hidden'/><feature var='muc_membersonly'/></query></iq>
 alice sends
   <iq type='get' id='d3' to='rabbithole@rooms.wonderland.lit'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>
 alice receives

@@ -1,6 +1,6 @@
 //! The account that a message names as its author, and the sites that a room lists.
 
-use warren_model::{Anonymity, RoomConfig, Uplink};
+use warren_model::{Affiliation, Anonymity, RoomConfig, Uplink};
 use warren_room::Site;
 
 use crate::harness::{NOW, Sites, declared, federated};
@@ -52,7 +52,10 @@ fn semi_anonymous_room_names_no_author() {
 #[test]
 fn members_only_room_omits_muc_nonanonymous_only_for_direct_users() {
     for (members_only, requester, is_listed) in [(true, SHIP, false), (true, HUB, true), (false, SHIP, true)] {
-        let config = RoomConfig { anonymity: Anonymity::NonAnonymous, members_only, ..RoomConfig::default() };
+        let member = user(requester).parse::<jid::Jid>().unwrap().into_bare();
+        let affiliations = [(member, Affiliation::Member)].into();
+        let config =
+            RoomConfig { anonymity: Anonymity::NonAnonymous, members_only, affiliations, ..RoomConfig::default() };
         let site = Site { direct_domain: Some("s0.lit".into()), ..site_config(SHIP) };
         let mut sites = Sites::default();
         sites.create(declared(address(SHIP).as_str(), config), site, NOW);
