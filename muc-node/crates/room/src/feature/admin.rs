@@ -167,7 +167,7 @@ fn apply_admin_items(room: &mut Room, incoming: &Incoming<'_>) -> Result<(), Ref
     for change in changes {
         match change {
             Change::Role { nick, role: Role::None, reason } => {
-                dismissal::kick(room, &actor, &incoming.from, &nick, reason)
+                dismissal::kick(room, &actor, &incoming.from, &nick, reason);
             }
             Change::Role { nick, role, reason } => role::set(room, &nick, role, reason, actor.nick.as_ref()),
             Change::Affiliation { user, value, reason, nick } => {

@@ -227,7 +227,7 @@ impl<'a> Federation<'a> {
         };
         match control {
             Control::Reject(_) if let Some(stated) = fmuc.restriction => {
-                self.room.joins().handle_mismatch(peer, stated)
+                self.room.joins().handle_mismatch(peer, stated);
             }
             Control::Reject(explanation) => self.room.joins().handle_rejection(peer, explanation),
             Control::Left => self.room.joins().drive_peering(peer, Event::Left),
