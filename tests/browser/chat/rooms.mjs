@@ -46,13 +46,13 @@ test("a private room admits a colleague who is picked from a list", async () => 
 test("a private room is listed only for its members", async () => {
   const alice = await device("alice");
   const dave = await device("dave");
-  const room = await alice.create("Merger With Verona", "private");
+  const room = await alice.create("TakeOver", "private");
   await dave.page.goto(`${hq.url}/chat#room=${room}`);
   await dave.press(".entrance button", "Join");
   await dave.waitFor(".entrance", "This room is private");
   await dave.press(".sidebar a", "Browse rooms");
   await dave.waitFor(".directory li", "Staff");
-  assert.doesNotMatch((await dave.texts("body")).join(), /Merger With Verona/);
+  assert.doesNotMatch((await dave.texts("body")).join(), /TakeOver/);
 
   const owner = await bot("alice");
   await owner.exchange(
@@ -61,7 +61,7 @@ test("a private room is listed only for its members", async () => {
     "result",
   );
   await dave.page.reload();
-  await dave.waitFor(`[data-listing="${room}"]`, "Merger With Verona");
+  await dave.waitFor(`[data-listing="${room}"]`, "TakeOver");
   await dave.waitFor(`[data-listing="${room}"]`, "Private");
   await inspect(dave, "directory-private");
 });
