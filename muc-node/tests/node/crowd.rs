@@ -14,11 +14,8 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
-use warren_testkit::node::binary;
 
-use crate::common::{
-    ALICE, BOB, ComponentSite, DEFAULT_TTL, HANDOVER_TTL, NodeProcess, SECRET, TIMEOUT, get, groupchat, run,
-};
+use crate::common::{ALICE, BOB, ComponentSite, HANDOVER_TTL, NodeProcess, SECRET, TIMEOUT, get, groupchat, run};
 
 /// The total number of shards (groups of rooms) that the nodes divide among themselves.
 const SHARDS: usize = 4096;
@@ -102,7 +99,6 @@ pub enum Pace {
 pub struct Crowd {
     site: ComponentSite,
     url: String,
-    ttl: Duration,
     observations: Arc<Mutex<Observations>>,
     pace: Arc<Mutex<Pace>>,
     server: JoinHandle<()>,
@@ -119,22 +115,13 @@ impl Crowd {
     /// Starts the store, the mock server and a node named `first`, and joins Alice and Bob to each room. The nodes
     /// have the lease [`HANDOVER_TTL`].
     pub async fn start(rooms: usize, first: &str) -> (Self, NodeProcess) {
-        Self::launch(binary().unwrap(), HANDOVER_TTL, rooms, first).await
-    }
-
-    /// Like [`Self::start`], with a specific binary for the first node, and the default lease.
-    pub async fn start_with(binary: &'static str, rooms: usize, first: &str) -> (Self, NodeProcess) {
-        Self::launch(binary, DEFAULT_TTL, rooms, first).await
-    }
-
-    async fn launch(binary: &'static str, ttl: Duration, rooms: usize, first: &str) -> (Self, NodeProcess) {
         let postgres = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap();
         let postgres = postgres.unwrap_or_else(|error| panic!("{error:#}"));
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let site = ComponentSite::for_acceptor(&acceptor);
         site.declare_rooms(rooms, "");
         let url = postgres.database_url().unwrap();
-        let first = site.member(&url, first, ttl).binary(binary).spawn();
+        let first = site.member(&url, first, HANDOVER_TTL).spawn();
         let mut link = acceptor.accept(TIMEOUT).await.unwrap();
         for (user, nick) in [(ALICE, "Alice"), (BOB, "Bob")] {
             for n in 0..rooms {
@@ -159,17 +146,12 @@ impl Crowd {
             Observations { rooms: (0..rooms).map(|_| RoomTraffic::default()).collect(), ..Observations::default() };
         let (observations, pace) = (Arc::new(Mutex::new(observations)), Arc::new(Mutex::new(Pace::Silent)));
         let server = tokio::spawn(run_server(acceptor, link, observations.clone(), pace.clone()));
-        (Self { site, url, ttl, observations, pace, server, _postgres: postgres }, first)
+        (Self { site, url, observations, pace, server, _postgres: postgres }, first)
     }
 
     /// Starts another node.
     pub fn serve(&self, name: &str) -> NodeProcess {
-        self.serve_with(binary().unwrap(), name)
-    }
-
-    /// Starts another node with a specific binary.
-    pub fn serve_with(&self, binary: &'static str, name: &str) -> NodeProcess {
-        self.site.member(&self.url, name, self.ttl).binary(binary).spawn()
+        self.site.member(&self.url, name, HANDOVER_TTL).spawn()
     }
 
     /// Changes the message rate.

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use futures::future::join_all;
 
 use super::{Site, manifest};
-use crate::node::binary;
 use crate::peers::{Ca, Mode, Proxy};
 
 /// The index of the hub among a fleet's sites.
@@ -75,12 +74,7 @@ impl<const SITES: usize> Fleet<SITES> {
         for site in &self.sites {
             let file = format!("peer-{}.yaml", site.domain);
             if self.sites[HUB].path("manifests").join(&file).exists() {
-                let mut peer = self.sites[HUB].read(&file);
-                if self.sites[standby].binary != binary().unwrap() {
-                    // Earlier releases refuse this profile.
-                    peer = peer.replace("profile: Auto", "profile: Normal");
-                }
-                self.sites[standby].write(&file, &peer);
+                self.sites[standby].write(&file, &self.sites[HUB].read(&file));
             }
         }
         self.sites[standby].ok("reload").await;
