@@ -23,6 +23,7 @@ fn site_with_list(own: &str, sites: Value) -> Declared {
     let spec = json!({"domain": format!("rooms.{own}.lit"), "homeDomains": [format!("{own}.lit")],
         "transport": {"s2s": {}}, "equalSites": {"caSecretRef": {"name": "ca", "key": "ca.crt"}, "sites": sites}});
     declared.services = vec![object("MucService", "rooms", spec)];
+    declared.peers[0].spec.auth = serde_json::from_value(json!({"mechanism": "External"})).unwrap();
     set_ca(&mut declared, CA);
     declared
 }

@@ -82,7 +82,7 @@ fn denied_networks_must_be_addresses_or_cidr_ranges() {
 
 #[test]
 fn s2s_requires_a_certificate_and_networking_requires_s2s() {
-    let mut declared = site(minimal_room());
+    let mut declared = Declared { peers: Vec::new(), ..site(minimal_room()) };
     let secret = json!({"metadata": {"name": "rooms-tls"}, "stringData": {"tls.crt": "c", "tls.key": "k"}});
     declared.secrets.add(&serde_json::from_value::<Secret>(secret).unwrap());
     let mut with = |transport: Value| {
@@ -106,7 +106,7 @@ fn s2s_requires_a_certificate_and_networking_requires_s2s() {
 
 #[test]
 fn s2s_mode_allows_several_replicas() {
-    let mut declared = site(minimal_room());
+    let mut declared = Declared { peers: Vec::new(), ..site(minimal_room()) };
     let secret = json!({"metadata": {"name": "database"}, "stringData": {"url": "postgres://db/warren"}});
     declared.secrets.add(&serde_json::from_value::<Secret>(secret).unwrap());
     let spec = json!({"domain": "rooms.wonderland.lit", "homeDomains": ["wonderland.lit"], "replicas": 3,
@@ -179,7 +179,7 @@ fn backlog_limits_have_defaults_and_bounds() {
 fn s2s_peer(fields: &Value) -> Result<PeerConfig, String> {
     let mut declared = site(minimal_room());
     declared.services[0].spec.transport = serde_json::from_value(json!({"s2s": {}})).unwrap();
-    let mut spec = json!({"domain": "talk.denmark.lit", "vouch": {"any": true}});
+    let mut spec = json!({"domain": "talk.denmark.lit", "vouch": {"any": true}, "auth": {"mechanism": "External"}});
     spec.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
     declared.peers[0].spec = serde_json::from_value(spec).map_err(|error| error.to_string())?;
     let validated = validate(&declared);
