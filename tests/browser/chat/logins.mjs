@@ -42,7 +42,7 @@ test("a lost ntfy topic is shown until it is set up again", async () => {
   await user.waitFor("#ntfy-ended");
   await inspect(user, "account-without-ntfy");
   await user.page.goto(`${hq.url}/admin/person?user=nora`);
-  await user.waitFor(".badge", "No ntfy pages");
+  await user.waitFor(".notice", "ntfy topic");
   await inspect(user, "person-without-ntfy");
   await user.page.goto(`${hq.url}/chat`);
   await user.waitFor(".reminder", "no more pages");

@@ -14,9 +14,10 @@ export function Header({
   subtitle?: ComponentChildren;
   children?: ComponentChildren;
 }) {
-  const { sortedRooms, invitations, privateChats, hasUrgent } = useShell().client;
+  const { account, sortedRooms, invitations, privateChats, hasUrgent } = useShell().client;
   const hasNews =
     invitations.all.length > 0 ||
+    account.ntfyEnded ||
     sortedRooms.some((room) => room.unread.count + room.addressed > 0) ||
     privateChats.all.some((chat) => chat.unread > 0);
   return (
