@@ -121,7 +121,7 @@ fn each_limit_is_enforced_but_spares_the_subject_and_undelivered_rows() {
         &store,
         (1..=300).map(|seq| {
             let mut row = message(seq);
-            row.kind = if seq.is_multiple_of(2) { LogKind::Message } else { LogKind::Join };
+            row.kind = if seq % 2 == 0 { LogKind::Message } else { LogKind::Join };
             Row::Log(row)
         }),
     );
@@ -224,7 +224,7 @@ fn store_with_backlog(direction: Direction, state: PeeringState) -> (Store, Temp
     let dir = TempDir::new().unwrap();
     let store = Store::new(Sqlite::open(dir.path().join("s.db"), Options::default()).unwrap(), 1);
     let peer = PeeringRow { direction, state, tx_acked: Seq(1000), ..peering("p@far.example") };
-    let row = |seq| Row::Log(LogRow { ingress: (seq.is_multiple_of(2)).then(|| peer.peer.clone()), ..message(seq) });
+    let row = |seq| Row::Log(LogRow { ingress: (seq % 2 == 0).then(|| peer.peer.clone()), ..message(seq) });
     write(&store, (1..=12_000).map(row).chain([Row::Peering(peer.clone())]));
     store.confirm_delivery();
     (store, dir)
