@@ -49,10 +49,9 @@ async fn ban_warns_if_it_misses_the_account() -> Result<()> {
 
 #[tokio::test]
 async fn export_refuses_a_name_that_a_room_and_a_user_share() -> Result<()> {
-    let accounts = vec!["rabbithole".to_owned()];
-    let node = DirectConfig { accounts, ..DirectConfig::default() }.start().await?;
+    let node = DirectConfig::default().start().await?;
     assert!(command(&node, "export rabbithole").await.out.contains(ROOM));
-    node.login("rabbithole").await?.join(ROOM, "Rabbit").await?;
+    crate::accounts::run(&crate::accounts::store_of(&node), "account add rabbithole").await?;
     let refused = command(&node, "export rabbithole").await;
     assert!(refused.out.is_empty() && refused.err.contains("both a room and a user"), "{}", refused.err);
     Ok(())

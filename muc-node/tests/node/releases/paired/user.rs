@@ -24,9 +24,11 @@ async fn items(client: &mut DirectClient, node: &str) -> Result<Vec<Element>> {
 }
 
 /// The addresses of the bookmarked rooms, sorted.
+/// Omits the bookmarks that only stand for a membership, because no earlier release has stored or shown them.
 pub async fn bookmarks(client: &mut DirectClient) -> Result<Vec<String>> {
     let items = items(client, "urn:xmpp:bookmarks:1").await?;
-    let mut rooms: Vec<_> = items.iter().filter_map(|item| item.attr("id")).map(str::to_owned).collect();
+    let chosen = items.iter().filter(|item| descendant(item, "member").is_none());
+    let mut rooms: Vec<_> = chosen.filter_map(|item| item.attr("id")).map(str::to_owned).collect();
     rooms.sort();
     Ok(rooms)
 }
