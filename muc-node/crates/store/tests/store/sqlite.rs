@@ -183,7 +183,7 @@ fn corrupt_row_error_names_the_value() {
 #[test]
 fn full_store_fails_commits_without_losing_data() {
     let (_dir, path) = temp_store_path();
-    let options = Options { max_pages: Some(160), ..Options::default() };
+    let options = Options { max_pages: Some(180), ..Options::default() };
     let mut store = Sqlite::open(&path, options).unwrap();
     let lane = store.take_over(Incarnation(1), NOW).unwrap().lane;
     store.commit(lane, &[work(1, vec![Row::Room(room(1, "r@rooms.example"))])]).unwrap();
