@@ -63,7 +63,7 @@ impl World {
     /// Returns a new store with a site's configuration objects, as an earlier process would have written them.
     pub(super) fn configured_store(&mut self, site: usize) -> Model {
         let streams =
-            S2sConfig { require_tls: true, external: true, dialback: true, blocked: [].into(), denied_networks: None };
+            S2sConfig { require_tls: true, external: true, dialback: false, blocked: [].into(), denied_networks: None };
         let component = ComponentConfig { host: String::new(), port: 0, secret: String::new() };
         let streams = self.uses_s2s(site).then_some(Transport::S2s(streams));
         let clients = self.plan.clients_config(site);
