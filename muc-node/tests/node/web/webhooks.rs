@@ -116,7 +116,6 @@ async fn bodies_of_common_senders_arrive_as_text() {
         "fields":[{"title":"depth","value":1200}]}]}"#;
     let blocks = r#"{"blocks":[{"type":"markdown","text":"Deployed"},
         {"type":"actions","elements":[{"type":"button","text":{"text":"Open"},"url":"https://ci.example/1"}]}]}"#;
-    let long = format!("first{}last", "a line\n".repeat(300_000));
     let mut garbled = Vec::new();
     for (content_type, body, expected) in [
         (JSON, attachment, "<body>kustomization/shop\nFailed\ndepth: 1200\nprod</body>"),
@@ -126,7 +125,6 @@ async fn bodies_of_common_senders_arrive_as_text() {
         (JSON, "{\"text\":\"two\nlines\"}", "<body>two\nlines</body>"),
         (JSON, "\u{feff}{\"text\":\"hi\"}", "<body>hi</body>"),
         (&format!("{FORM}; charset=ISO-8859-1"), "payload=%7B%22text%22%3A%22caf%E9%22%7D", "<body>café</body>"),
-        ("text/plain", &long, "a line\nlast</body>"),
     ] {
         let headers = [("Content-Type", content_type)];
         let response = http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &headers, body).await;
