@@ -226,6 +226,9 @@ async fn check_names_the_failing_step_and_a_paired_peer_gets_no_dialback() {
     let endpoint = |port: &Port| format!("endpoints: [{{host: 127.0.0.1, port: {}}}]", port.number());
     declare_peer(&ship, "hq.lit", &endpoint(&closed)).await;
     ship.wait_for_finding("peer check plain", "× connection").await;
+    // The hub dials back to loopback only for a domain that its manifests name.
+    hub.declare_room("visitors", "openTo: [rooms.ship.lit]");
+    hub.ok("reload").await;
     hub.dns.srv("xmpp-server", "rooms.ship.lit", ship.ports.s2s.number()).await.unwrap();
     declare_peer(&ship, "hq.lit", &endpoint(&hub.ports.s2s)).await;
     ship.wait_for_finding("peer check plain", "✓ authentication: dialback").await;

@@ -109,6 +109,7 @@ impl Fixture {
         if self.has_legacy_defaults() {
             manifests = state_legacy_defaults(&manifests);
         }
+        manifests = open_to_other_domains(&manifests);
         site.write_manifest("site.yaml", &manifests);
         let url = load_dump(&self.name, &dump, &site.store_path());
         Restored { acceptor, site, manifests, recorded_manifests, url, listeners }
@@ -121,6 +122,13 @@ fn state_legacy_defaults(manifests: &str) -> String {
         .replace("  homeDomains:", "  archive: {enabled: false}\n  roomCreation: Nobody\n  homeDomains:")
         .replace("  vouch:", "  remoteModeration: Ignore\n  vouch:")
         .replace("federation: {", "federation: {remoteMembers: TrustPeer, ")
+}
+
+/// The upgrade step for a site with its own accounts that also serves the users of other servers.
+fn open_to_other_domains(manifests: &str) -> String {
+    manifests
+        .replace("\n  clients:\n", "\n  clients:\n    openTo: ['*']\n")
+        .replace("\n  clients: {", "\n  clients: {openTo: ['*'], ")
 }
 
 /// Loads a dump of the fixture `name` into a new database, and returns its URL. A SQLite store is created at `path`.
