@@ -29,8 +29,10 @@ fn fill_rooms(db: &Connection) -> u32 {
     entries(db)
 }
 
+/// Omits joins and leaves, which expire without any limit, and their stand-ins.
 fn entries(db: &Connection) -> u32 {
-    let sql = "SELECT count(*) FROM log WHERE room IN (SELECT id FROM room WHERE localpart <> 'tea')";
+    let sql = "SELECT count(*) FROM log WHERE kind NOT IN (3, 4, 9) \
+               AND room IN (SELECT id FROM room WHERE localpart <> 'tea')";
     db.query_row(sql, [], |row| row.get(0)).unwrap()
 }
 

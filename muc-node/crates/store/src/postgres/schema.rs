@@ -87,8 +87,11 @@ const STEPS: &[Step] = &[
     ),
     Step::new("reserve the names of deleted accounts", crate::accounts::reserved::TABLE),
     Step::new("index all affiliations by user", crate::accounts::memberships::INDEX),
-    Step::new("reserve the addresses of private rooms", crate::sql::tombstone::reservation!("bool"))
-        .with_shims(&[crate::sql::tombstone::RESERVATION_SHIM]),
+    Step::new(
+        "reserve the addresses of private rooms",
+        crate::sql::tombstone::reservation!("ADD COLUMN IF NOT EXISTS", "bool"),
+    )
+    .with_shims(&[crate::sql::tombstone::RESERVATION_SHIM]),
 ];
 
 fn latest_schema() -> u32 {

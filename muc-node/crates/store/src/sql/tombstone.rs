@@ -19,18 +19,14 @@ pub const RESERVATION_SHIM: Shim =
 /// Expands to the migration step. An earlier release has not recorded whether a room was private, so all count as private.
 /// The bookmarks of an address that has a room again are that room's.
 macro_rules! reservation {
-    ($bool:literal) => {
+    ($add_column:literal, $bool:literal) => {
         concat!(
-            "ALTER TABLE tombstone ADD COLUMN is_private ",
-            $bool,
-            " NOT NULL DEFAULT true;
-             ALTER TABLE tombstone ADD COLUMN other_owners text NOT NULL DEFAULT '';
-             ALTER TABLE tombstone ADD COLUMN has_bookmarks ",
-            $bool,
-            " NOT NULL DEFAULT false;
-             UPDATE tombstone SET has_bookmarks = true WHERE jid NOT IN (SELECT localpart || '@' || domain FROM room);
-             CREATE INDEX tombstone_bookmarks ON tombstone (jid) WHERE has_bookmarks;
-             DROP INDEX tombstone_shard;"
+            concat!("ALTER TABLE tombstone ", $add_column, " is_private ", $bool, " NOT NULL DEFAULT true;"),
+            concat!("ALTER TABLE tombstone ", $add_column, " other_owners text NOT NULL DEFAULT '';"),
+            concat!("ALTER TABLE tombstone ", $add_column, " has_bookmarks ", $bool, " NOT NULL DEFAULT false;"),
+            "UPDATE tombstone SET has_bookmarks = true WHERE jid NOT IN (SELECT localpart || '@' || domain FROM room);
+             CREATE INDEX IF NOT EXISTS tombstone_bookmarks ON tombstone (jid) WHERE has_bookmarks;
+             DROP INDEX IF EXISTS tombstone_shard;"
         )
     };
 }

@@ -75,7 +75,7 @@ const STEPS: &[Step] = &[
     ),
     Step::new("reserve the names of deleted accounts", crate::accounts::reserved::TABLE),
     Step::new("index all affiliations by user", crate::accounts::memberships::INDEX),
-    Step::new("reserve the addresses of private rooms", crate::sql::tombstone::reservation!("INTEGER"))
+    Step::new("reserve the addresses of private rooms", crate::sql::tombstone::reservation!("ADD COLUMN", "INTEGER"))
         .with_shims(&[crate::sql::tombstone::RESERVATION_SHIM]),
 ];
 

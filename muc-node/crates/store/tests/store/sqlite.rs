@@ -118,7 +118,7 @@ fn migration_keys_forwarded_stanza_numbers_by_room() {
                   ALTER TABLE affiliation DROP COLUMN last_nick; ALTER TABLE affiliation DROP COLUMN legacy_jid; \
                   ALTER TABLE object DROP COLUMN peer_key; ALTER TABLE object DROP COLUMN peer_key_uid; \
                   DROP INDEX search_block_outdated; ALTER TABLE search_block DROP COLUMN outdated; \
-                  DROP INDEX object_room; UPDATE meta SET schema = 2; \
+                  DROP INDEX object_room; DROP TABLE tombstone; UPDATE meta SET schema = 2; \
                   CREATE TABLE routed (shard INTEGER NOT NULL, source TEXT NOT NULL, n INTEGER NOT NULL, \
                   PRIMARY KEY (shard, source)) WITHOUT ROWID;";
     raw.execute_batch(before).unwrap();
