@@ -25,7 +25,11 @@ fn service() -> Work {
         uid: "chat".into(),
         generation: Generation(1),
         digest: String::new(),
-        body: Body::Service(warren_testkit::memory::service("rooms.wonderland.lit", "wonderland.lit")),
+        body: Body::Service(warren_model::ServiceConfig {
+            // A manifest that omits the field may not replace `Nobody`.
+            room_creation: warren_model::RoomCreation::HomeUsers,
+            ..warren_testkit::memory::service("rooms.wonderland.lit", "wonderland.lit")
+        }),
     };
     Work::Object { write_id: WriteId(0), object: Box::new(object) }
 }
