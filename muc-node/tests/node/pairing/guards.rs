@@ -83,7 +83,8 @@ async fn room_with_a_password_is_shared_only_by_name() {
     let [hub, ship] = two_sites().await;
     drop(hub.say("the combination").await);
     let password = "config: {passwordSecretRef: {name: vault, key: password}}";
-    hub.write("vault.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: vault}, stringData: {password: sesame}}");
+    let secret = "{apiVersion: v1, kind: Secret, metadata: {name: vault}, stringData: {password: sesame}}";
+    hub.write("vault.yaml", secret);
     hub.declare_room("ops", &format!("{password}, {SHAREABLE}"));
     hub.ok("reload").await;
 
@@ -100,6 +101,10 @@ async fn room_with_a_password_is_shared_only_by_name() {
 
     hub.edit("peer-ship.lit.yaml", "all: true", "localparts: [ops]");
     hub.ok("reload").await;
+    ship.wait_for_finding("status", "is open on this site, but password-protected on the peer").await;
+    ship.write("vault.yaml", secret);
+    ship.declare_room("ops", &format!("{password}, {UPLINK}"));
+    ship.ok("reload").await;
     ship.wait_for("log ops@rooms.ship.lit", "the combination").await;
 }
 

@@ -70,8 +70,8 @@ async fn ship_reconnects_when_its_deleted_manifest_returns() {
     std::fs::rename(file.with_extension("yaml.bak"), &file).unwrap();
     hub.ok("reload").await;
     hub.expect_once("ops", &["meanwhile aboard"]).await;
-    ship.expect_once("ops", &["meanwhile ashore"]).await;
     talk(&fleet.sites, "back").await;
+    assert!(!fleet.sites[SHIP].ok("log ops@rooms.ship.example").await.contains("meanwhile ashore"));
 }
 
 #[tokio::test]

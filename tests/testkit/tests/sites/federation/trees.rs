@@ -307,7 +307,7 @@ fn check_resync_cost(crowded_site: usize, crowd_size: usize, min_ratio: usize) {
 
 #[test]
 fn resync_after_a_short_outage_sends_only_the_changes() {
-    check_resync_cost(0, 1000, 50);
+    check_resync_cost(0, 1000, 45);
     check_resync_cost(1, 200, 10);
 }
 

@@ -34,6 +34,9 @@ pub struct Deliberate {
     doubtful: BTreeSet<usize>,
     /// A site has missed a withdrawal or a destruction, and learns of it at an unknown time.
     is_unsettled: bool,
+    /// The messages that were written on a site that may have missed a destruction, and so may end with its copy.
+    /// `None` before such a destruction.
+    doomed: Option<BTreeSet<usize>>,
 }
 
 fn accounts_of(site: usize) -> String {
@@ -89,7 +92,10 @@ impl Deliberate {
         if self.has_pages && number.is_multiple_of(3) { urgent } else { String::new() }
     }
 
-    pub fn on_written(&mut self, number: usize) {
+    pub fn on_written(&mut self, site: usize, number: usize) {
+        if let Some(doomed) = self.doomed.as_mut().filter(|_| site != 0) {
+            doomed.insert(number);
+        }
         self.doubtful.extend(self.is_unsettled.then_some(number));
     }
 
@@ -101,9 +107,10 @@ impl Deliberate {
         self.deleted.iter().filter(move |(other, _)| *other == site).map(|(_, number)| *number)
     }
 
-    /// Whether any site has deleted the message.
+    /// Whether any site may have deleted the message.
     pub fn may_be_gone(&self, number: usize) -> bool {
         self.deleted.iter().any(|(_, other)| *other == number)
+            || self.doomed.as_ref().is_some_and(|doomed| doomed.contains(&number))
     }
 
     /// Whether any site's retention has deleted the message.
@@ -193,11 +200,8 @@ impl Fleet {
             self.configure(0);
         }
         self.wait(SETTLE_SECONDS);
-        // The last two messages are the join history when the room is shared again.
-        for number in first..first + 4 {
-            self.write(0, number, None);
-            self.wait(1);
-        }
+        // The last two messages are the join history, which a site may get from another candidate.
+        self.write_on_hub(first..first + 4);
         let last = self.shape.sites() - 1;
         // A standby may have the whole archive.
         let first_ship = if self.shape == Shape::Standby { 2 } else { 1 };
@@ -210,13 +214,15 @@ impl Fleet {
     }
 
     pub fn destroy(&mut self, site: usize) {
-        // The copies of a private room do not follow a new room at its address.
-        if self.deliberate.is_members_only {
-            return;
-        }
         self.doubt_undelivered();
-        let destroyed = self.numbers_on(site);
-        self.deliberate.deleted.extend(destroyed.into_iter().map(|number| (site, number)));
+        let has_copies = matches!(self.shape, Shape::Star | Shape::Standby);
+        if has_copies && self.deliberate.is_unsettled {
+            self.deliberate.doomed.get_or_insert_default();
+        }
+        for holder in (0..self.shape.sites()).filter(|holder| has_copies || *holder == site) {
+            let destroyed = self.numbers_on(holder);
+            self.deliberate.deleted.extend(destroyed.into_iter().map(|number| (holder, number)));
+        }
         self.deliberate.destroyed.extend(self.written.keys().map(|number| (site, *number)));
         self.network.on(site, |memory, now| memory.declare(&room(site), None, now));
         self.wait(5);

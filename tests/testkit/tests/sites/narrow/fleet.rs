@@ -25,7 +25,7 @@ use crate::federation::world::{domain, room, user};
 const CLOCK_ERROR: Duration = Duration::from_hours(2);
 /// Before the plan, each site writes a message with this number plus its own.
 pub const FIRST_GREETING: usize = 1000;
-/// The hub writes these during [`Step::Withdraw`], and then two more, which fill the join history.
+/// The hub writes these during [`Step::Withdraw`], so they fill the join history. It writes two more afterwards.
 pub const SECRETS: [usize; 2] = [2000, 2001];
 
 /// A message that its author's site has accepted.
@@ -232,12 +232,18 @@ impl Fleet {
         let outsider = self.shape.sites() - 1;
         self.outsider = Some(outsider);
         self.set_withdrawn(true);
-        for number in SECRETS[0]..SECRETS[0] + 4 {
+        self.write_on_hub(SECRETS);
+        self.set_withdrawn(false);
+        self.write_on_hub(SECRETS.map(|number| number + SECRETS.len()));
+        self.wait(10);
+        self.backups[outsider] = self.network.back_up(outsider);
+    }
+
+    pub fn write_on_hub(&mut self, numbers: impl IntoIterator<Item = usize>) {
+        for number in numbers {
             self.write(0, number, None);
             self.wait(1);
         }
-        self.set_withdrawn(false);
-        self.backups[outsider] = self.network.back_up(outsider);
     }
 
     fn set_withdrawn(&mut self, is_withdrawn: bool) {
@@ -346,7 +352,7 @@ impl Fleet {
             let serial = self.written.len();
             let message = Written { site, serial, stanza_id, file, is_removed: false, losses: BTreeSet::new() };
             self.written.insert(number, message);
-            self.deliberate.on_written(number);
+            self.deliberate.on_written(site, number);
         }
     }
 
