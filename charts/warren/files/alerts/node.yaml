@@ -330,6 +330,13 @@ groups:
       summary: Somebody gets no more pages through ntfy, and has not set it up again.
       runbook_url: docs/troubleshooting.md#ntfytopicended
 
+  - alert: WarrenUpgradeNeeded
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="UpgradeNeeded"}) > 0
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: A peer uses another protocol, so the two sites exchange nothing.
+      runbook_url: docs/troubleshooting.md#upgradeneeded
   # ---- Pairing ----
   - alert: WarrenPeerRevoked
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PeerRevoked", severity="error"}) > 0

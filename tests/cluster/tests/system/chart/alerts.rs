@@ -78,7 +78,7 @@ fn cases() -> Vec<Case> {
     ];
     let errors = "NoService EventLoopHung MeshDisconnected StoreUnavailable StoreFull PeerRejected JoinRefused \
                   CertificateNameMismatch CertificateExpired WebListenerDown ClientListenerDown LoginProviderFailing \
-                  StoreReplaced PeerRevoked";
+                  StoreReplaced PeerRevoked UpgradeNeeded";
     let warnings = "ReloadFailed WeakPassword StoreAlmostFull PeerLagging PeerProtocolError CertificateExpiring \
                     CertificateReloadFailed WebClientMissing LoginsRefused LoginUnrestricted LoginGroupsMissing \
                     PeerClockSkew ClockJumped MessagesMissing CopyDetached FileQuotaAlmostFull BackupTooOld \
