@@ -42,10 +42,15 @@ impl PeerFeature<'_, Transfers> {
         {
             self.read_origin(id);
         }
-        match self.state.pending.downloads.get(&id) {
-            Some(download) if !self.suppliers().is_worth_awaiting(peer, download) => Absence::Unknown,
-            _ => Absence::Waiting,
+        let Some(download) = self.state.pending.downloads.get(&id) else { return Absence::Waiting };
+        if !self.suppliers().is_worth_awaiting(peer, download) {
+            return Absence::Unknown;
         }
+        // Three rooms can wait for each other in a circle. The one whose upload is lost ends that, once it knows.
+        if download.is_polling && !download.search.has_read_origin && self.suppliers().is_relay(peer, download) {
+            self.read_origin(id);
+        }
+        Absence::Waiting
     }
 
     fn read_origin(&mut self, id: FileId) {
