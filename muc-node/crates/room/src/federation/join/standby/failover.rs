@@ -162,6 +162,9 @@ impl Joins<'_> {
 
     pub(super) fn handle_ready(&mut self, peer: &BareJid, origin: Option<&str>) {
         let Some([hub, standby]) = self.failover().upstreams.clone() else { return };
+        // A standby that has missed a destruction would return the deleted messages.
+        let needs_same_room =
+            self.room.info.config().members_only || self.room.federation.lineage.destroyed_at.is_some();
         if *peer == hub && self.room.federation.is_peer(&standby) {
             if self.room.federation.standby.failover.ready_until <= self.now.mono
                 && !injected(self.room.hooks.faults().hub_not_rejoined)
@@ -171,7 +174,7 @@ impl Joins<'_> {
             }
         } else if *peer == standby
             && self.failover().probes.deadline().is_some()
-            && (!self.room.info.config().members_only || self.room.info.shares().original_session() == origin)
+            && (!needs_same_room || self.room.info.shares().original_session() == origin)
         {
             self.join_standby(&hub, &standby);
         }
