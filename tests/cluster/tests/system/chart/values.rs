@@ -319,6 +319,10 @@ fn valid_specs_pass_the_schemas() {
         }
     }
     assert!(services.len() > 1 && values["peers"] != json!({}), "the examples were not found");
+    // The peers of a component have no `auth`, which the services in S2S mode require.
+    for peer in values["peers"].as_object_mut().expect("peers").values_mut().filter(|peer| peer["auth"].is_null()) {
+        peer["auth"] = json!({"mechanism": "External"});
+    }
     let file = tempfile::NamedTempFile::new().expect("a file");
     values["server"] = json!({"enabled": false});
     for mut service in services {
