@@ -78,7 +78,9 @@ pub(super) enum Kind<'a> {
 pub(super) fn admit(room: &Room, message: &Candidate<'_>) -> Result<(), Refusal> {
     match message.route {
         Route::Comparison(bounds) => check_age(room, message, bounds)?,
-        Route::Live { delayed_since: Some(time), .. } => refuse_if(predates_room(room, time), Refusal::Destroyed)?,
+        Route::Live { delayed_since: Some(time), .. } => {
+            refuse_if(predates_room(room, message.peer, time), Refusal::Destroyed)?;
+        }
         Route::Live { .. } | Route::Reflection => {}
     }
     // The erasure comes first, because the room would otherwise hold the message of an author who is not vouched for.
@@ -115,10 +117,14 @@ fn check_age(room: &Room, message: &Candidate<'_>, bounds: Bounds) -> Result<(),
     refuse_if(is_from_peer && time < bounds.shared_since, Refusal::Unshared)
 }
 
-/// A destruction ends the room's archive at the root and on an equal site. Any other room still relays for the sites around it.
-fn predates_room(room: &Room, written_at: UnixMs) -> bool {
+/// A destruction ends the room's archive at the root, on an equal site, and in a hub's copies, which take older
+/// messages only from the hub. Any other room still relays for the sites around it.
+fn predates_room(room: &Room, peer: &BareJid, written_at: UnixMs) -> bool {
+    let shares = room.info.shares();
+    let bypasses_hub = !shares.is_invited_copy() && shares.source().is_some_and(|hub| hub != peer);
+    let is_root = room.info.policy().uplink_candidates().next().is_none();
     Some(written_at) < room.federation.lineage.destroyed_at
-        && (room.info.policy().uplink_candidates().next().is_none() || room.info.config().has_equal_sites())
+        && (is_root || room.info.config().has_equal_sites() || bypasses_hub)
         && room.federation.conversation.is_none()
 }
 

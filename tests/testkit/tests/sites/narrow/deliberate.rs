@@ -229,6 +229,8 @@ impl Fleet {
         self.configure(site);
         self.join(site);
         self.wait(SETTLE_SECONDS);
+        // The occupants of a deleted copy have left with it.
+        (1..self.shape.sites()).filter(|_| has_copies).for_each(|ship| self.join(ship));
     }
 
     /// Whether the site has never had a message that it may have, because another site has deleted it too early. An alarm

@@ -173,6 +173,7 @@ fn deleted_entries_of_a_withdrawal_are_no_gap() {
 fn backlog_brings_no_message_of_a_destroyed_room_back() {
     check(Standby, &[Say(2, 9), Wait(755), Isolate(2), Destroy]);
     check(Standby, &[Say(3, 31), Say(1, 33), Wait(229), Isolate(1), Destroy]);
+    check(Standby, &[Cut(2, 0), Destroy]);
     check(Candidates, &[Destroy, Say(1, 0), Isolate(3)]);
     check(Candidates, &[Destroy, Interrupt(DeletedResource, 3008)]);
 }
