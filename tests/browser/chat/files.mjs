@@ -195,7 +195,7 @@ test("a picture opens in a viewer, which leads to the next one and ends with its
   await alice.waitForNo("dialog");
 });
 
-/** `photographs/generate` writes a place as text, and as Exif. The numbers are the seconds of the latitude in both byte orders. */
+/** `../photographs/generate` writes a place as text, and as Exif. The numbers are the seconds of the latitude in both byte orders. */
 const hasLocation = (/** @type {Buffer} */ file) =>
   /Harbourtown|48[.,]\d\d/.test(file.toString("latin1")) || /33a1000072050000|0000a13300000572/.test(file.toString("hex"));
 
@@ -220,7 +220,7 @@ test("a photograph loses its location before the upload, and nothing else", asyn
     const download = async (/** @type {string} */ url) => [...new Uint8Array(await (await fetch(url)).arrayBuffer())];
     return Buffer.from(await alice.page.evaluate(download, await downloadUrl(alice)));
   };
-  const directory = fileURLToPath(new URL("photographs", import.meta.url));
+  const directory = fileURLToPath(new URL("../photographs", import.meta.url));
   for (const name of fs.readdirSync(directory).filter((file) => file.includes("."))) {
     const original = fs.readFileSync(path.join(directory, name));
     const served = await post(path.join(directory, name));
