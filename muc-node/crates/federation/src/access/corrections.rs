@@ -21,6 +21,15 @@ impl Access {
         }
     }
 
+    /// Extends a site's new period back to the position `loss`, at which the room has forgotten the site's members.
+    /// A withdrawal since then was an error, because the site has had members all the time.
+    pub fn undo_withdrawal(&mut self, site: &str, loss: Seq) {
+        if let Some(period) = self.current.get_mut(site) {
+            period.joined_after = period.joined_after.into_iter().chain([loss]).min();
+            self.has_changed = true;
+        }
+    }
+
     /// Starts a site's period with a message that the site has proven to have. The proof says nothing about the time
     /// after the end of a period, so it counts only for the first one.
     pub fn accept_proof(&mut self, site: &str, seq: Seq, time: UnixMs) {

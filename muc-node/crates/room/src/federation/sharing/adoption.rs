@@ -141,11 +141,12 @@ impl Sharing<'_> {
             report.unconfirmed += u64::from(!is_adopted && *theirs > ours);
             is_adopted && !injected(self.room.hooks.faults().access_not_recovered)
         });
+        let shared = self.room.federation.lineage.access.periods().map(|(site, _)| Box::from(site)).collect();
         self.adopt(&changes);
         if is_restored {
-            self.extend_periods(&changes, self.room.log.loaded_head());
+            self.extend_periods(&changes, &shared, self.room.log.loaded_head());
         } else if self.room.federation.lineage.destroyed_at.is_none() {
-            self.extend_periods(&changes, Seq(0));
+            self.extend_periods(&changes, &shared, Seq(0));
         }
         let journal = &mut self.room.peer_features.offers.state_recovery.journal;
         journal.pending.clear();
@@ -160,13 +161,17 @@ impl Sharing<'_> {
     }
 
     /// The room has only forgotten the adopted members, so their sites also get the entries after the position `loss`.
-    fn extend_periods(&mut self, adopted: &[(BareJid, Affiliation)], loss: Seq) {
+    /// `shared` has the sites that had a period before the adoption.
+    fn extend_periods(&mut self, adopted: &[(BareJid, Affiliation)], shared: &BTreeSet<Box<str>>, loss: Seq) {
         let members = adopted.iter().filter(|(_, value)| *value >= Affiliation::Member);
         let sites = members.filter_map(|(user, _)| BareJid::new(&next_site(self.room.info.site(), user)?.domain).ok());
         let sites: BTreeSet<_> = sites.collect();
         let mut sender = self.room.sender();
         sender.update_access();
         for site in sites {
+            if !shared.contains(site.as_str()) {
+                sender.federation.lineage.access.undo_withdrawal(site.as_str(), loss);
+            }
             sender.record_join(&site, Some(loss));
         }
         sender.federation.lineage.save_changes(sender.info, sender.outbox);
