@@ -166,6 +166,10 @@ impl Sharing<'_> {
         let members = adopted.iter().filter(|(_, value)| *value >= Affiliation::Member);
         let sites = members.filter_map(|(user, _)| BareJid::new(&next_site(self.room.info.site(), user)?.domain).ok());
         let sites: BTreeSet<_> = sites.collect();
+        // A withdrawn site has no period until its offer is renewed.
+        if sites.iter().any(|site| self.room.peer_features.offers.is_withdrawn_from(site.as_str())) {
+            self.room.offers().update_offers();
+        }
         let mut sender = self.room.sender();
         sender.update_access();
         for site in sites {
