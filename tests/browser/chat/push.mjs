@@ -118,7 +118,17 @@ test(
     await greta.press(".sidebar [href='#page=directory']");
     await greta.waitFor(".directory");
     const header = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
+    // Like `deliver`, this lists no notifications while one is being shown, because Chromium can then drop it.
+    await greta.page.evaluate(`{
+      const { prototype } = ServiceWorkerRegistration;
+      const show = prototype.showNotification;
+      prototype.showNotification = async function (title, options) {
+        await show.call(this, title, options);
+        window.shownTitle = title;
+      };
+    }`);
     await oscar.exchange(`<message type='groupchat' to='${room}'><body>Fire</body>${header}</message>`, "Fire");
+    await until("the tab shows a notification", () => greta.page.evaluate("window.shownTitle"));
     await worker.expectShown("Dringend · Oscar in Team: Fire");
     const urgent = await pushService.next();
     assert.equal(await worker.deliver(urgent), false);
