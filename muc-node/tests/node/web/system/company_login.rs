@@ -89,7 +89,7 @@ impl World {
                 "stringData": {"all": format!("sam:{PEER_PASSWORD}")},
             }),
             peer("hq", &[first_s2s, second_s2s]),
-            room(&json!({"federation": {"jidExposure": "Real", "uplink": uplink}})),
+            room(&json!({"federation": {"jidExposure": "Real", "remoteMembers": "TrustPeer", "uplink": uplink}})),
         ];
         let write = |name: &str, content: String| {
             std::fs::write(dir.path().join(name), content).unwrap();
