@@ -70,6 +70,7 @@ fn browser_logs_in_talks_to_another_site_and_survives_its_pod() {
         values["replicas"] = json!(1);
         create_secret(&ship, "accounts", &json!({"all": format!("sam:{PEER_PASSWORD}")})).await?;
         values["service"]["clients"]["accountsSecretRef"] = json!({"name": "accounts", "key": "all"});
+        values["rooms"]["incidents"]["federation"]["remoteMembers"] = json!("TrustPeer");
         values["rooms"]["incidents"]["federation"]["uplink"] =
             json!({"mode": "PrimaryPrimary", "join": "Always", "candidates": [{"peer": "other"}]});
 
