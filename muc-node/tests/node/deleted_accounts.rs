@@ -88,6 +88,11 @@ async fn memberships_on_paired_sites_end_after_an_outage_and_the_release_waits_f
     ship.ok("account add ann").await;
     let mut ashore = hub.enter(&hub.room("board")).await?;
     set_affiliation(&mut ashore, &hub.room("board"), SHIPS_ANN, "member").await?;
+    ashore.join(&hub.room("named"), "Alice").await?;
+    // A join that precedes the offer would create a local room at the copy's address.
+    for copy in ["board@", "named@"] {
+        ship.wait_for("rooms", copy).await;
+    }
     let mut towing = tug.login("alice").await?;
     create_private_room(&mut towing, &tug.room("plans")).await?;
     invite(&mut towing, &tug.room("plans"), SHIPS_ANN).await?;
