@@ -14,8 +14,8 @@ use crate::common::{eventually, get};
 const DOMAINS: [&str; 3] = ["hub.lit", "standby.lit", "ship.lit"];
 const UPLINKS: [&str; 3] = [
     "",
-    ", uplink: {candidates: [{peer: hub.lit}]}",
-    ", uplink: {failoverAfter: 1s, candidates: [{peer: hub.lit}, {peer: standby.lit}]}",
+    ", uplink: {join: WhenOccupied, candidates: [{peer: hub.lit}]}",
+    ", uplink: {join: WhenOccupied, failoverAfter: 1s, candidates: [{peer: hub.lit}, {peer: standby.lit}]}",
 ];
 const TIMERS: &str = "timers: {ackTimeout: 3s, peeringGrace: 1s, retry: 500ms}";
 const STANDBY: usize = 1;
