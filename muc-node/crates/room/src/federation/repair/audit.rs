@@ -307,6 +307,8 @@ impl Repair<'_> {
             });
             if self.topology().is_relaying_source(peer) {
                 self.stop_missing(point.1);
+            } else {
+                self.stop_missing_from(peer, point.1);
             }
         }
     }
