@@ -1,8 +1,8 @@
 # Builds the same images as `make images`, using Docker. To tag them with the names that the charts pull and load them into kind:
 #
 #   for name in muc-node warren-operator warren-talk; do
-#     docker build -f images/Dockerfile --build-arg WARREN_COMMIT=$(git rev-parse HEAD) --target $name -t localhost/$name:0.5.0 .
-#     kind load docker-image localhost/$name:0.5.0
+#     docker build -f images/Dockerfile --build-arg WARREN_COMMIT=$(git rev-parse HEAD) --target $name -t localhost/$name:0.6.0 .
+#     kind load docker-image localhost/$name:0.6.0
 #   done
 FROM docker.io/library/node:22-bookworm-slim AS web-client
 COPY packages/web-client /src/packages/
