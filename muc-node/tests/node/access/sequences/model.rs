@@ -84,7 +84,8 @@ impl Model {
                 0..=3 if !self.is_granted(invited) && !self.banned.contains(&invited) => Step::Invite(invited),
                 4..=5 if self.is_member(invited) => Step::Remove(invited),
                 6..=7 if self.is_granted(invited) => Step::Replace(invited),
-                8..=9 => Step::ChangeManifest(listed),
+                // A new entry in the manifest is a later decision than a ban, and replaces it.
+                8..=9 if !self.banned.contains(&listed) => Step::ChangeManifest(listed),
                 10 if self.authority(site) == site => Step::ChangeSecret(grouped),
                 11 => Step::Ban(rng.choice([invited, listed, grouped]).unwrap()),
                 _ => continue,
