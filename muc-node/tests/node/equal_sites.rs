@@ -1,5 +1,6 @@
 //! Three equal sites with default timers, whose manifests differ only in their own domain and web address.
 
+mod bans;
 pub mod company;
 mod deleted_account;
 mod outages;

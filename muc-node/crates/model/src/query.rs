@@ -10,7 +10,7 @@ use crate::config::Retention;
 use crate::files::{FileQuery, FileRow, Usage};
 use crate::ids::{Batch, Epoch, Incarnation, Lane, Path, RoomId, Seq};
 use crate::object::{Object, ObjectSummary};
-use crate::rows::{AffiliationRow, LogKind, LogRow, PeeringRow, RoomRows, Tombstone};
+use crate::rows::{AffiliationRow, LogKind, LogRow, PeeringRow, RecordRow, RoomRows, Tombstone};
 use crate::search::{Candidates, Lookup};
 use crate::time::UnixMs;
 
@@ -326,8 +326,16 @@ pub struct Backlog {
 pub struct Memberships {
     /// The matching entries of the affiliation lists, each with the address of its room.
     pub entries: Vec<(BareJid, AffiliationRow)>,
-    /// The rooms that have a [`crate::RecordRow::DISMISSAL`] for the user.
-    pub dismissed_from: Vec<BareJid>,
+    /// The keys of the records that [`Self::record_keys`] selects, each with the address of its room.
+    pub records: Vec<(BareJid, String)>,
+}
+
+impl Memberships {
+    /// The keys of the records that can keep `user` out of a room: the user's dismissal, and other sites' bans.
+    pub fn record_keys(user: &BareJid, others: &[BareJid]) -> Vec<String> {
+        let bans = [user].into_iter().chain(others).map(|account| format!("{} {account}", RecordRow::REMOTE_BAN));
+        bans.chain([format!("{} {user}", RecordRow::DISMISSAL)]).collect()
+    }
 }
 
 /// An entry in a room listing.

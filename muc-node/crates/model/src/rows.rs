@@ -267,6 +267,8 @@ impl RecordRow {
     pub const BOOKMARK: &str = "bookmark";
     /// The prefix of the records that override a membership by a group or a manifest. A space and the user follow.
     pub const DISMISSAL: &str = "dismissal";
+    /// The kind of the records of another site's bans. Their key is the kind, a space and the user's address.
+    pub const REMOTE_BAN: &str = "ban";
     /// The key of the record whose body is the namespace that has declared the room last. Unlike a field of the
     /// configuration, it survives the writes of an earlier release.
     pub const NAMESPACE: &str = "namespace";

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, VecDeque};
 use jid::{BareJid, NodePart};
 use warren_control::Registry;
 use warren_model::query::Memberships as Stored;
-use warren_model::{Affiliation, AffiliationRow, DeclaredMembers, Group, Query};
+use warren_model::{Affiliation, AffiliationRow, DeclaredMembers, Group, Query, RecordRow};
 use warren_room::Site;
 use warren_xmpp::Stanza;
 
@@ -83,26 +83,20 @@ pub(super) struct Memberships<'a> {
     other_accounts: Vec<BareJid>,
     /// The stored entries by room. Those of groups are omitted, because they may be outdated.
     stored: BTreeMap<BareJid, Vec<AffiliationRow>>,
-    dismissed_from: Vec<BareJid>,
+    /// The rooms that have dismissed the user or remember another site's ban, each with the key of that record.
+    records: Vec<(BareJid, String)>,
     registry: &'a Registry,
     site: &'a Site,
 }
 
 impl<'a> Memberships<'a> {
     pub(super) fn new(user: &BareJid, read: Stored, registry: &'a Registry, site: &'a Site) -> Self {
-        let Stored { entries, dismissed_from } = read;
+        let Stored { entries, records } = read;
         let mut stored: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for (room, row) in entries.into_iter().filter(|(_, row)| !row.is_from_group()) {
             stored.entry(room).or_default().push(row);
         }
-        Self {
-            addresses: addresses(user),
-            other_accounts: other_accounts(user, site),
-            stored,
-            dismissed_from,
-            registry,
-            site,
-        }
+        Self { addresses: addresses(user), other_accounts: other_accounts(user, site), stored, records, registry, site }
     }
 
     /// Whether the user may use `room` without being a member, unless it is members-only.
@@ -139,10 +133,17 @@ impl<'a> Memberships<'a> {
             Some(value) => value >= Affiliation::Member,
             None => clients.flatten().is_some_and(|room| room.clients.groups.keys().any(|name| is_in_group(name))),
         };
-        let is_banned =
-            |account: &BareJid| self.site.bans.get(account).is_some() || entry(account) == Some(Affiliation::Outcast);
+        let has_record = |kind: &str, account: &BareJid| {
+            self.records.iter().any(|(of, key)| of == room && *key == format!("{kind} {account}"))
+        };
+        let is_banned = |account: &BareJid| {
+            self.site.bans.get(account).is_some()
+                || entry(account) == Some(Affiliation::Outcast)
+                || has_record(RecordRow::REMOTE_BAN, account)
+        };
         is_listed
-            && !self.dismissed_from.contains(room)
+            && !has_record(RecordRow::DISMISSAL, user)
+            && !has_record(RecordRow::REMOTE_BAN, user)
             && self.site.ban_of_local_user(user).is_none()
             && !(declared.is_some_and(|it| it.has_equal_sites) && self.other_accounts.iter().any(is_banned))
     }

@@ -110,7 +110,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         } else {
             room.outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "the room has no such node");
         }
-    } else if info && is_private_to(room.view(), incoming) {
+    } else if info && is_private_to(room, incoming) {
         // Clients ask before they join, and some do not try to join after an error.
         let name = crate::display_name(room.info.jid(), "");
         let features = [ns::DISCO_INFO, ns::MUC, "muc_hidden", "muc_membersonly"];
@@ -125,9 +125,13 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     true
 }
 
-/// Whether the room is members-only, and the sender is no member. Such a sender learns only that the room exists.
-pub(super) fn is_private_to(view: RoomView<'_>, incoming: &Incoming<'_>) -> bool {
-    view.info.config().members_only && view.affiliation(&incoming.from.to_bare()) < Affiliation::Member
+/// Whether the room is members-only, and the sender is no member or is banned on another site. Such a sender learns
+/// only that the room exists.
+pub(super) fn is_private_to(room: &Room, incoming: &Incoming<'_>) -> bool {
+    let user = incoming.from.to_bare();
+    room.info.config().members_only
+        && (room.view().affiliation(&user) < Affiliation::Member
+            || room.topology().is_banned_remotely(&user, room.outbox.now()))
 }
 
 /// The `node` attribute of a service discovery query. An empty attribute counts as absent, as in Prosody and ejabberd.

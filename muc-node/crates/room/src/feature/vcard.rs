@@ -83,7 +83,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let Some(vcard) = incoming.stanza.content.find("vCard", ns::VCARD) else { return false };
     let head = &incoming.stanza.head;
-    if disco::is_private_to(room.view(), incoming) {
+    if disco::is_private_to(room, incoming) {
         room.outbox.refuse(
             head,
             ErrorType::Auth,

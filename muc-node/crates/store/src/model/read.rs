@@ -86,11 +86,12 @@ impl Model {
         let rooms = || self.addresses.values().filter_map(|id| self.rooms.get(id));
         let entries = rooms().flat_map(|room| room.affiliations.values().map(move |row| (&room.row.jid, row)));
         let entries = entries.filter(|(_, row)| row.jid == *user || others.contains(&row.jid));
-        let key = format!("{} {user}", RecordRow::DISMISSAL);
-        let dismissing = rooms().filter(|room| room.records.contains_key(key.as_str()));
+        let keys = warren_model::query::Memberships::record_keys(user, others);
+        let records = rooms().flat_map(|room| keys.iter().map(move |key| (room, key)));
+        let records = records.filter(|(room, key)| room.records.contains_key(key.as_str()));
         warren_model::query::Memberships {
             entries: entries.map(|(room, row)| (room.clone(), row.clone())).collect(),
-            dismissed_from: dismissing.map(|room| room.row.jid.clone()).collect(),
+            records: records.map(|(room, key)| (room.row.jid.clone(), key.clone())).collect(),
         }
     }
 

@@ -107,24 +107,26 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
 
 fn memberships<D: Database>(db: &mut D, user: &BareJid, others: &[BareJid]) -> Result<Memberships, D::Error> {
     let columns: Vec<_> = AffiliationRow::COLUMNS.iter().map(|(name, _)| format!("affiliation.{name}")).collect();
-    let params: Vec<_> = [user].into_iter().chain(others).map(Field::value).collect();
-    let placeholders: Vec<_> = (1..=params.len()).map(|n| format!("?{n}")).collect();
+    let addresses: Vec<_> = [user].into_iter().chain(others).map(Field::value).collect();
+    let keys = Memberships::record_keys(user, others).into_iter().map(|key| super::Value::Text(key.into()));
+    let matching = |select: &str, params: Vec<_>| {
+        let placeholders: Vec<_> = (1..=params.len()).map(|n| format!("?{n}")).collect();
+        Statement { sql: format!("{select} IN ({})", placeholders.join(", ")).into(), params }
+    };
     let entries = format!(
         "SELECT room.domain, room.localpart, {} FROM room JOIN affiliation ON affiliation.room = room.id \
-         WHERE affiliation.jid IN ({})",
-        columns.join(", "),
-        placeholders.join(", ")
+         WHERE affiliation.jid",
+        columns.join(", ")
     );
-    let dismissals = Statement::new(
-        "SELECT room.domain, room.localpart FROM room JOIN room_record ON room_record.room = room.id \
-         WHERE room_record.key = ?1",
-        [super::Value::Text(format!("{} {user}", RecordRow::DISMISSAL).into())],
-    );
-    let [_, entries, dismissals, _] =
-        select(db, [plain(D::SNAPSHOT), Statement { sql: entries.into(), params }, dismissals, plain("COMMIT")])?;
+    let records = "SELECT room.domain, room.localpart, room_record.key \
+                   FROM room JOIN room_record ON room_record.room = room.id WHERE room_record.key";
+    let [_, entries, records, _] = select(
+        db,
+        [plain(D::SNAPSHOT), matching(&entries, addresses), matching(records, keys.collect()), plain("COMMIT")],
+    )?;
     Ok(Memberships {
         entries: decode_all(entries, |columns| Ok((address(columns)?, AffiliationRow::read(columns)?)))?,
-        dismissed_from: decode_all(dismissals, address)?,
+        records: decode_all(records, |columns| Ok((address(columns)?, columns.get()?)))?,
     })
 }
 

@@ -41,7 +41,7 @@ struct RemoteBan {
 }
 
 impl Record for RemoteBan {
-    const KIND: &str = "ban";
+    const KIND: &str = RecordRow::REMOTE_BAN;
 }
 
 pub(super) fn shortened(reason: &str) -> String {
@@ -118,7 +118,11 @@ impl RemovalSender<'_> {
     /// Returns the text with which to refuse a join of `user`, if another site has banned the user. Also asks that site
     /// whether the ban still applies.
     pub(crate) fn check_remote_ban(&mut self, user: &BareJid) -> Option<String> {
-        let ban = self.topology().remote_ban(user, self.now)?;
+        let Some(ban) = self.topology().remote_ban(user, self.now) else {
+            // The room list hides the room from the user while the store has a ban, even one that no longer applies.
+            self.forget_bans_of(user);
+            return None;
+        };
         let reason = ban.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
         let text = format!("you are banned at {}, which shares this room{reason}", ban.peer.domain());
         self.query_ban(user);
@@ -180,16 +184,21 @@ impl RemovalSender<'_> {
     ///
     /// A remembered ban of the user ends too. That lets an admin override a site that is no longer reachable.
     pub(crate) fn on_ban_lifted(&mut self, entry: &BareJid, was_banned: bool) {
+        if self.forget_bans_of(entry) || was_banned {
+            self.report_lifted_ban(entry, None);
+        }
+    }
+
+    /// Returns whether a ban of any account of the person was remembered.
+    fn forget_bans_of(&mut self, user: &BareJid) -> bool {
         let mut was_remembered = false;
-        for account in self.policy().other_accounts_of(entry).iter().chain([entry]) {
+        for account in self.policy().other_accounts_of(user).iter().chain([user]) {
             if self.room.federation.remote_bans.by_user.remove(account).is_some() {
                 RemoteBan::delete(account, self.room.outbox);
                 was_remembered = true;
             }
         }
-        if was_banned || was_remembered {
-            self.report_lifted_ban(entry, None);
-        }
+        was_remembered
     }
 
     /// Reports the service-wide bans that have ended since `old` was the site's configuration.
