@@ -182,20 +182,6 @@ impl Writer {
         Ok(patched.metadata.resource_version)
     }
 
-    /// Sets the finalizers of an object to those in `meta`. Fails with a conflict if the object has changed since
-    /// `meta` was read.
-    pub async fn replace_finalizers<K>(&self, namespace: &str, name: &str, meta: &ObjectMeta) -> Result<(), WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
-        K::DynamicType: Default,
-    {
-        let body = json!({"metadata": {"resourceVersion": meta.resource_version, "finalizers": meta.finalizers}});
-        let api: Api<K> = self.api(namespace);
-        self.send_as_leader("finalizer", api.patch_metadata(name, &PatchParams::default(), &Patch::Merge(&body)))
-            .await?;
-        Ok(())
-    }
-
     /// Creates or updates a child object (one that a MucService owns) with server-side apply. Fields that `body` omits
     /// and that other managers own are left unchanged.
     pub async fn apply_child<K>(&self, namespace: &str, name: &str, body: &Value) -> Result<K, WriteError>

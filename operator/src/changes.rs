@@ -12,7 +12,7 @@ use crate::build::ServiceKey;
 use crate::secrets::SecretName;
 use crate::stores::owning_service;
 use crate::workload::{InheritedMetadata, inherited_metadata};
-use crate::{ACCEPT_STORE_ANNOTATION, PAUSED_ANNOTATION, finalizer};
+use crate::{ACCEPT_STORE_ANNOTATION, PAUSED_ANNOTATION};
 
 /// The changes since the main loop last took them.
 #[derive(Debug, Default)]
@@ -125,7 +125,6 @@ struct Trigger {
     deleting: bool,
     paused: bool,
     accepted_store: Option<String>,
-    has_obsolete_finalizer: bool,
     inherited: InheritedMetadata,
 }
 
@@ -138,7 +137,6 @@ impl Trigger {
             deleting: meta.deletion_timestamp.is_some(),
             paused: object.annotations().get(PAUSED_ANNOTATION).is_some_and(|value| value == "true"),
             accepted_store: object.annotations().get(ACCEPT_STORE_ANNOTATION).cloned(),
-            has_obsolete_finalizer: finalizer::has_finalizer(meta),
             inherited: inherited_metadata(meta),
         }
     }

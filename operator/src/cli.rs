@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use anyhow::{Context, bail};
 use clap::Parser;
+use data_encoding::HEXLOWER;
 use kube::config::{KubeConfigOptions, Kubeconfig};
 use kube::{Client, Config};
 use tokio::signal::unix::{SignalKind, signal};
@@ -54,9 +55,6 @@ pub struct Args {
     /// Name of this instance in the Lease and in Events. Default: the host name
     #[arg(long, env = "WARREN_NAME", value_name = "NAME")]
     name: Option<String>,
-    /// Deprecated: use --name, which takes precedence
-    #[arg(long, env = "WARREN_POD", value_name = "NAME")]
-    pod: Option<String>,
     /// Node image for services that do not set spec.image
     #[arg(long, env = "WARREN_IMAGE", value_name = "IMAGE", default_value = concat!("localhost/muc-node:", env!("CARGO_PKG_VERSION")))]
     image: String,
@@ -152,9 +150,6 @@ async fn operate(args: &Args) -> anyhow::Result<()> {
         .with_writer(io::stderr)
         .with_ansi(false)
         .init();
-    if args.pod.is_some() {
-        tracing::warn!("--pod and WARREN_POD are deprecated; use --name or WARREN_NAME");
-    }
     let (mut terminate, mut interrupt) = (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
     let stop = async {
         tokio::select! {
@@ -170,10 +165,10 @@ async fn operate(args: &Args) -> anyhow::Result<()> {
     tracing::info!(%addr, version = env!("CARGO_PKG_VERSION"), commit = warren_admin_cli::build::commit(), "the admin listener is up");
     let client = connect(args).await?;
     let host = || std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned();
-    let pod = args.name.clone().or_else(|| args.pod.clone()).unwrap_or_else(host);
+    let pod = args.name.clone().unwrap_or_else(host);
     let mut random = [0; 4];
     getrandom::fill(&mut random).map_err(|e| anyhow::anyhow!("cannot generate random bytes: {e}"))?;
-    let identity = format!("{pod}-{:08x}", u32::from_be_bytes(random));
+    let identity = format!("{pod}-{}", HEXLOWER.encode(&random));
 
     let watching = Watches::start(&client, &args.namespace);
     tokio::select! {

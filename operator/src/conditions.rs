@@ -245,8 +245,9 @@ mod tests {
     fn manual_lists_exactly_the_types_and_reasons_of_the_code() {
         const ONLY_IN_FILES: [Reason; 4] =
             [Reason::UnknownField, Reason::UnknownKind, Reason::DuplicateObject, Reason::UnreadableManifest];
-        const WARNINGS: [Reason; 4] = [Reason::NotRead, Reason::Deprecated, Reason::NeverMatches, Reason::WeakPassword];
-        let refusals = Reason::ALL.into_iter().filter(|it| !ONLY_IN_FILES.contains(it) && !WARNINGS.contains(it));
+        const WARNINGS: [&str; 4] = ["NotRead", "Deprecated", "NeverMatches", "WeakPassword"];
+        let refusals =
+            Reason::ALL.into_iter().filter(|it| !ONLY_IN_FILES.contains(it) && !WARNINGS.contains(&it.as_str()));
         let known: BTreeSet<_> = refusals.map(Reason::as_str).chain(names::ALL.iter().copied()).collect();
         let defined = names_in_table(include_str!("../../docs/reference/operator.md"), "| Condition | Reason |");
         let differing: Vec<_> = known.symmetric_difference(&defined).collect();

@@ -23,7 +23,6 @@ use crate::apply::service_name;
 use crate::build::{Details, ServiceKey};
 use crate::changes::Batch;
 use crate::conditions::{get, names::AVAILABLE};
-use crate::finalizer;
 use crate::metrics::Metrics;
 use crate::planner::Planner;
 use crate::pods::{Endpoint, PodEvent, Security, endpoints};
@@ -98,8 +97,7 @@ fn on_changes(ctx: &Context, planner: &mut Planner, batch: &Batch) {
         ctx.node_health.sync(&targets);
         ctx.pods.sync(targets);
     }
-    let with_finalizer = batch.objects.iter().filter(|name| finalizer::is_present(&ctx.stores, name));
-    for name in changed.iter().chain(with_finalizer) {
+    for name in &changed {
         ctx.enqueue(name, Duration::ZERO);
     }
     for service in &batch.workloads {

@@ -29,7 +29,6 @@ pub mod dereference;
 pub mod diagnosis;
 pub mod engine;
 pub mod error;
-mod finalizer;
 pub mod gateway;
 pub mod lease;
 pub mod metrics;

@@ -132,7 +132,7 @@ impl Metrics {
     /// `rate()` would miss that increment.
     fn expose_zeros(&self) {
         for (family, values) in [
-            (&self.writes, &["child", "event", "finalizer", "lease", "status"][..]),
+            (&self.writes, &["child", "event", "lease", "migration", "status"][..]),
             (&self.calls, &["apply", "remove", "restrict"]),
             (&self.failures, &["apply", "reconcile", "remove", "restrict"]),
         ] {

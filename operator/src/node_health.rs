@@ -8,7 +8,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use k8s_openapi::jiff::Timestamp;
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
-use warren_admin::{ErrorKind, PeerSummary, Problem, Recovery, Severity, SiteState, SourceState, Status};
+use warren_admin::{PeerSummary, Problem, Recovery, Severity, SiteState, SourceState, Status};
 use warren_crds::status::{MucServiceStatus, ProblemSeverity, RecoveryStatus, ServiceProblem, SiteStatus};
 
 use crate::build::ServiceKey;
@@ -19,11 +19,8 @@ use crate::validate::sanitise_message;
 
 /// The mean interval between two polls of one service.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
-/// The reason of the problem that a node reports if another pod of its service runs a release without the
-/// administration API. The operator ignores this problem, because it is expected during an upgrade.
-const NODE_OUTDATED: &str = "NodeOutdated";
 /// The reason of the problem that a node reports until it has received its MucService. The operator ignores this
-/// problem too, because the condition `Programmed` has its cause.
+/// problem, because the condition `Programmed` has its cause.
 const NO_SERVICE: &str = "NoService";
 
 /// The control endpoints of a service, and the credentials for them.
@@ -110,7 +107,7 @@ impl NodeHealth {
         monitors.get(service)?.health.borrow().recovery.clone()
     }
 
-    /// Returns the identity of the store that the nodes of `service` last reported. Earlier releases report none.
+    /// Returns the identity of the store that the nodes of `service` last reported.
     pub fn store_id(&self, service: &ServiceKey) -> Option<String> {
         let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
         monitors.get(service)?.health.borrow().store_id.clone()
@@ -142,7 +139,7 @@ async fn poll(
                 }
                 Some(status.problems)
             }
-            Err(error) if error.kind == ErrorKind::Unsupported || current.is_empty() => Some(Vec::new()),
+            Err(_) if current.is_empty() => Some(Vec::new()),
             // Keep the previous problems, because they may still exist. The `Available` condition already reports that
             // the pods are unreachable.
             Err(error) => {
@@ -223,11 +220,7 @@ impl Debouncer {
     fn update(&mut self, reported: &[Problem]) -> Option<Vec<ServiceProblem>> {
         // `reported` lists the most severe problems first. Reverse it, so that the most severe one is inserted last and
         // wins if several have the same reason and subject.
-        let reported = reported
-            .iter()
-            .rev()
-            .filter(|problem| ![NODE_OUTDATED, NO_SERVICE].contains(&&*problem.reason))
-            .map(convert);
+        let reported = reported.iter().rev().filter(|problem| problem.reason != NO_SERVICE).map(convert);
         let current: Problems = reported.map(|found| ((found.reason.clone(), found.subject.clone()), found)).collect();
         let previous = self.previous.replace(current.clone())?;
         self.confirmed.retain(|key, _| current.contains_key(key) || previous.contains_key(key));
@@ -323,9 +316,9 @@ mod tests {
     }
 
     #[test]
-    fn outdated_or_unconfigured_node_is_no_problem() {
+    fn unconfigured_node_is_no_problem() {
         let mut debouncer = Debouncer::default();
-        let reported = [problem(NODE_OUTDATED, "cannot report"), problem("NoService", "no MucService is applied")];
+        let reported = [problem("NoService", "no MucService is applied")];
         debouncer.update(&reported);
         assert_eq!(debouncer.update(&reported), Some(Vec::new()));
     }

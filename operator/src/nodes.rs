@@ -44,7 +44,6 @@ impl Nodes {
     /// Returns the merged status of all nodes.
     ///
     /// # Errors
-    /// [`ErrorKind::Unsupported`] if all nodes are of a release without the administration API, and
     /// [`ErrorKind::Unavailable`] if no node responds.
     pub async fn status(&self) -> Result<Status, Error> {
         self.try_each(async |client| read_status(&client).await).await
@@ -70,8 +69,7 @@ impl Nodes {
         Ok(client.on_behalf_of(caller).call(request))
     }
 
-    /// Runs `attempt` with one node after another. It moves on only if a node is unreachable, or if the node's release
-    /// does not support the call.
+    /// Runs `attempt` with one node after another. It moves on only if a node is unreachable.
     async fn try_each<T, F>(&self, attempt: impl Fn(Client) -> F) -> Result<T, Error>
     where
         F: Future<Output = Result<T, Error>>,
@@ -85,7 +83,6 @@ impl Nodes {
             };
             match result {
                 Err(error) if error.kind == ErrorKind::Unavailable => failure = Some(error),
-                Err(error) if error.kind == ErrorKind::Unsupported => failure = failure.or(Some(error)),
                 result => {
                     self.preferred.store(index, Ordering::Relaxed);
                     return result;

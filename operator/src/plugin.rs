@@ -89,8 +89,7 @@ async fn execute(args: &Args) -> anyhow::Result<ExitCode> {
             return status_of_all(&Target::new(args).await?, command).await;
         }
         Command::Generate(generate) => return generate.run(Args::command()).map(|()| ExitCode::SUCCESS),
-        // These two commands and `explain` read the custom resources directly, so they also work without pods and with an operator
-        // of an earlier release.
+        // These two commands and `explain` read the custom resources directly, so they also work without pods.
         Command::Admin(Admin::Rooms(Output { output: None })) => tables::rooms(&Target::new(args).await?).await?,
         Command::Admin(Admin::Peers(OverviewArgs { all: false, output: Output { output: None } })) => {
             tables::peers(&Target::new(args).await?).await?

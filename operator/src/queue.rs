@@ -17,6 +17,7 @@ use tokio::sync::Notify;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use warren_model::ObjectName;
+use warren_model::backoff::Backoff;
 
 pub use self::pool::Workers;
 use self::pool::{Pool, Ticket};
@@ -73,8 +74,7 @@ struct State {
     /// The objects that are due, indexed by [`Priority`].
     pools: [Pool; 2],
     running: HashSet<ObjectName>,
-    /// The number of consecutive failures of each object.
-    failures: HashMap<ObjectName, u32>,
+    failures: HashMap<ObjectName, Backoff>,
     next_serial: u64,
 }
 
@@ -117,8 +117,7 @@ impl Queue {
     /// Reschedules a job with exponential back-off and returns the delay. `random` (0 to 1) adds jitter, so that
     /// objects that fail together are not retried together.
     pub fn failed(&self, job: &Job, random: f64) -> Duration {
-        let failures = *self.lock().failures.entry(job.name.clone()).and_modify(|count| *count += 1).or_default();
-        let full = INITIAL_BACKOFF.saturating_mul(1 << failures.min(16)).min(MAX_BACKOFF);
+        let full = self.lock().failures.entry(job.name.clone()).or_default().advance(INITIAL_BACKOFF, MAX_BACKOFF);
         let delay = full.mul_f64(0.5 + 0.5 * random.clamp(0.0, 1.0));
         self.add(&job.name, job.priority, delay);
         delay

@@ -128,12 +128,8 @@ fn must_wait<D: Borrow<Deployment>>(all: &[D], child: &Child, namespace: &str) -
     let release = wanted(RELEASE_ANNOTATION);
     let is_this = |d: &Deployment| d.namespace().as_deref() == Some(namespace) && d.name_any() == child.name;
     let Some(this) = all.iter().map(Borrow::<Deployment>::borrow).find(|d| is_this(d)) else { return false };
-    // Do not wait if the release is unchanged, or if the service's own spec has changed. A different digest annotation
-    // shows that the spec has changed. Earlier versions of the operator did not write that annotation, and without it
-    // the spec counts as unchanged.
-    let before = annotation(this, SPEC_DIGEST_ANNOTATION);
-    if annotation(this, RELEASE_ANNOTATION) == release || !before.is_empty() && before != wanted(SPEC_DIGEST_ANNOTATION)
-    {
+    let is_edited = annotation(this, SPEC_DIGEST_ANNOTATION) != wanted(SPEC_DIGEST_ANNOTATION);
+    if is_edited || annotation(this, RELEASE_ANNOTATION) == release {
         return false;
     }
     let order_key = |d: &Deployment| (d.namespace(), d.name_any());
@@ -203,12 +199,6 @@ mod tests {
         let all = ["a", "b"].map(|name| deployment(name, "1", 2));
         assert!(!must_wait(&all, &child("b", "2", "something else"), "chat"));
         assert!(!must_wait(&all, &child("new", "2", "w"), "chat"));
-        // After an upgrade from an operator that wrote no annotations, services still roll out in order.
-        let mut old = all;
-        for deployment in &mut old {
-            deployment.annotations_mut().clear();
-        }
-        assert_eq!(["a", "b"].map(|name| must_wait(&old, &child(name, "2", "w"), "chat")), [false, true]);
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod index;
 
 use std::collections::BTreeSet;
 
+use data_encoding::HEXLOWER;
 use jid::BareJid;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
@@ -151,7 +152,7 @@ impl WebhookSecret {
 fn new_token() -> Result<String, WriteError> {
     let mut bytes = [0; TOKEN_BYTES];
     getrandom::fill(&mut bytes).map_err(WriteError::Random)?;
-    Ok(bytes.map(|byte| format!("{byte:02x}")).concat())
+    Ok(HEXLOWER.encode(&bytes))
 }
 
 /// Whether the merge patch `wanted` would leave `actual` unchanged.

@@ -18,7 +18,6 @@ use crate::apply::{self, Programmed};
 use crate::build::{Details, Item, Verdict};
 use crate::diagnosis::{PodFailure, diagnose};
 use crate::error::ReconcileError;
-use crate::finalizer;
 use crate::pods::{View, readiness};
 use crate::queue::{Job, Queue};
 use crate::removal;
@@ -90,10 +89,6 @@ fn finish(ctx: &Context, queue: &Queue, job: &Job, result: Result<(), ReconcileE
 }
 
 async fn apply_object(ctx: &Context, name: &ObjectName, item: Option<Arc<Item>>) -> Result<(), ReconcileError> {
-    // A failure to remove the obsolete finalizer is retried, but must not keep the object from being reconciled.
-    let released = finalizer::remove(&ctx.stores, &ctx.writer, name).await.inspect_err(|error| {
-        tracing::warn!(%error, "cannot remove an obsolete finalizer; check the operator's RBAC rules");
-    });
     if let Some(item) = item {
         let applied = apply_item(ctx, item).await;
         // The resource may have replaced a deleted one, whose grants must end even if this one is refused.
@@ -112,7 +107,7 @@ async fn apply_object(ctx: &Context, name: &ObjectName, item: Option<Arc<Item>>)
             return Err(ReconcileError::Removal);
         }
     }
-    released.map_err(ReconcileError::Api)
+    Ok(())
 }
 
 /// What to do with a deleted FederatedRoom of the same name that the pods still have.

@@ -84,12 +84,7 @@ impl Installation {
             Some(_) => peers.replace(&peer.name_any(), params, peer).await,
             None => peers.create(params, peer).await,
         };
-        // The API server drops unknown fields. Without this one, the peer could authenticate by dialback.
-        ensure!(
-            written.map_err(plain)?.spec.auth.is_some_and(|auth| auth.pairing.is_some()),
-            "the cluster's FederationPeer definition predates pairing: upgrade the chart warren and its CRDs"
-        );
-        Ok(())
+        written.map(drop).map_err(plain)
     }
 
     /// Waits for the operator's first `Ready` condition on the peer's current spec.
@@ -106,14 +101,6 @@ impl Installation {
     }
 
     /// Returns the FederationPeer as the API server would store it.
-    async fn dry_run(&self, manifests: &Manifests) -> Option<kube::Result<FederationPeer>> {
-        let mut probe: FederationPeer = serde_json::from_value(manifests.peer.clone()).ok()?;
-        probe.metadata.name = None;
-        probe.metadata.generate_name = Some("probe-".to_owned());
-        let params = PostParams { dry_run: true, ..PostParams::default() };
-        Some(self.target.api::<FederationPeer>().create(&params, &probe).await)
-    }
-
     async fn await_removal(&self, name: &str) {
         let lacks_peer = async |reply| matches!(reply, Reply::Site(site) if site.peers.iter().all(|p| p.name != name));
         while !self.gateway.call(Request::Site).try_any(&lacks_peer).await.unwrap_or_default() {
@@ -171,20 +158,6 @@ impl Resources for Installation {
             format!("the FederationPeer {name} is deleted, but the nodes may still accept it: check the operator's log")
         })?;
         Ok(format!("Deleted the FederationPeer {}/{name}.", self.target.namespace))
-    }
-
-    async fn knows_profile(&self, manifests: &Manifests) -> bool {
-        let is_refusal =
-            |error: &kube::Error| matches!(error, kube::Error::Api(status) if status.message.contains("spec.profile"));
-        !self.dry_run(manifests).await.is_some_and(|result| result.is_err_and(|error| is_refusal(&error)))
-    }
-
-    async fn knows_fields(&self, manifests: &Manifests) -> bool {
-        // The API server drops unknown fields. A caller who may not create peers relies on the nodes' release.
-        let Some(Ok(created)) = self.dry_run(manifests).await else { return true };
-        let spec = created.spec;
-        spec.accepts_standby.or(spec.stands_by).is_some()
-            || spec.auth.and_then(|auth| auth.pairing?.deletion_policy).is_some()
     }
 
     async fn is_address_temporary(&self, host: &str) -> bool {

@@ -204,18 +204,3 @@ async fn localhost_names_resolve_to_loopback() {
         assert_eq!(resolve(&endpoint).await.unwrap(), "127.0.0.1:5".parse().unwrap());
     }
 }
-
-/// The fake pod serves only the control protocol, like a node of release 18bf57b.
-#[tokio::test]
-async fn pod_without_the_administration_api_has_no_problems() {
-    let (endpoint, _, runtime) = pod(false).await;
-    let (events, mut received) = mpsc::unbounded_channel();
-    let (health, service) = (crate::node_health::NodeHealth::new(events), ("a".to_owned(), "chat".to_owned()));
-    health.sync(&[(service.clone(), ([endpoint].into(), Security::Plain))].into());
-    let services = [service.clone()];
-    assert_eq!(health.problems(&services), None);
-    let event = timeout(Duration::from_mins(1), received.recv()).await.unwrap();
-    assert_eq!(event, Some(PodEvent::ProblemsChanged(service)));
-    assert_eq!(health.problems(&services), Some(Vec::new()));
-    runtime.shutdown_background();
-}

@@ -10,6 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use warren_control::CallError;
 use warren_control::grpc::tls::ClientSide;
 use warren_control::grpc::{Client, NodeReport};
+use warren_model::backoff::Backoff;
 use warren_model::cluster::NODE_PROTOCOL;
 use warren_model::{ObjectKind, ObjectName};
 
@@ -43,7 +44,8 @@ enum WatchError {
 impl Pods {
     /// Keeps one pod of the service connected, and fails over to the next one when the connection ends.
     pub(super) async fn maintain_connection(self, service: ServiceKey, security: Security, wake: Arc<Notify>) {
-        let mut backoff = RECONNECT_BACKOFF.0;
+        let (first, max) = RECONNECT_BACKOFF;
+        let mut backoff = Backoff::default();
         // The endpoints tried in this round. A round ends with a back-off after every endpoint has been tried.
         let mut tried = BTreeSet::new();
         // The previously used endpoint. While there is none, `choose` picks at random, which spreads the connections
@@ -63,11 +65,11 @@ impl Pods {
             };
             let Some(endpoint) = next else {
                 // All endpoints have been tried. Back off, but try a new endpoint as soon as it appears.
-                let pause = sleep(backoff.mul_f64(0.75 + 0.5 * engine::random()));
+                let pause = sleep(backoff.delay(first, max).mul_f64(0.75 + 0.5 * engine::random()));
                 tokio::select! {
                     () = pause => {
                         tried.clear();
-                        backoff = (backoff * 2).min(RECONNECT_BACKOFF.1);
+                        backoff.advance(first, max);
                     }
                     () = wake.notified() => {}
                 }
@@ -91,7 +93,7 @@ impl Pods {
                     // The connection did not fail during setup, so reset the back-off. Try all other endpoints before
                     // returning to this one.
                     tried = BTreeSet::from([endpoint.clone()]);
-                    backoff = RECONNECT_BACKOFF.0;
+                    backoff.reset();
                 }
             }
             if let Some(connection) =

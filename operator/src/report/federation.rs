@@ -20,7 +20,7 @@ pub(super) struct Federation<'a>(Vec<PeerState<'a>>);
 struct PeerState<'a> {
     peer: &'a PeerOfRoom,
     state: PeeringStatus,
-    /// The node's explanation of `state`. It is empty for a healthy peering. Nodes of earlier releases send none.
+    /// The node's explanation of `state`. It is empty for a healthy peering.
     cause: &'a str,
 }
 

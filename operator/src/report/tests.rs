@@ -125,7 +125,7 @@ fn status_does_not_change_with_time_alone() {
 
 #[test]
 fn warnings_are_published_once_and_leave_the_room_ready() {
-    let item = Item { warnings: "warning: spec.federation.uplink.sync: deprecated".to_owned(), ..room(true) };
+    let item = Item { warnings: "warning: spec.admins[0]: matches nobody".to_owned(), ..room(true) };
     let before = FederatedRoom::compute_status(&observe(&room(true), None, 0), &FederatedRoomStatus::default());
     assert!(validation_warning(&[], &before.conditions).is_none());
     let after = FederatedRoom::compute_status(&observe(&item, None, 1), &before);
@@ -147,7 +147,7 @@ fn undeclared_owners_are_shown_until_a_node_reports_that_there_are_none() {
     let message = &get(&status.conditions, "UndeclaredOwners").unwrap().message;
     assert!(message.contains("alice@wonderland.lit and 2 more"), "{message}");
     assert_eq!(status_and_reason(&status, n::READY), pair("True", n::READY));
-    assert_eq!(after(None, &status), status, "an unloaded room or an older node changes nothing");
+    assert_eq!(after(None, &status), status, "an unloaded room changes nothing");
     assert!(get(&after(Some(UndeclaredOwners::default()), &status).conditions, "UndeclaredOwners").is_none());
 }
 

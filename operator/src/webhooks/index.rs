@@ -18,7 +18,7 @@ pub(crate) struct SecretIndex(Mutex<State>);
 
 #[derive(Default)]
 struct State {
-    /// The namespaces whose Secrets have been listed, which finds those that an earlier operator has generated.
+    /// The namespaces whose Secrets have been listed, which finds those that an earlier leader has generated.
     listed: BTreeSet<String>,
     by_room: BTreeMap<ObjectName, BTreeSet<String>>,
 }

@@ -28,8 +28,7 @@ impl IpFamily {
         }
     }
 
-    /// The pod's own address with `port`. Kubernetes expands `$(POD_IP)` in it. An IPv4 address gets no brackets,
-    /// because nodes of earlier releases reject a bracketed IPv4 address.
+    /// The pod's own address with `port`. Kubernetes expands `$(POD_IP)` in it.
     pub(super) fn pod_address(self, port: u16) -> String {
         match self {
             Self::V4 => format!("$(POD_IP):{port}"),

@@ -17,7 +17,7 @@ metadata:
 rules:
 - apiGroups: [warren.chat]
   resources: [mucservices, federationpeers, federatedrooms]
-  verbs: [get, list, watch, patch]       # patch: only to remove the finalizer of release 83d0614
+  verbs: [get, list, watch]
 - apiGroups: [warren.chat]
   resources: [mucservices/status, federationpeers/status, federatedrooms/status]
   verbs: [patch]

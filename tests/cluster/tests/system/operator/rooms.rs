@@ -209,50 +209,25 @@ fn service_and_room_are_not_ready_without_a_connection() {
 }
 
 #[test]
-fn objects_of_83d0614_are_accepted_with_a_warning_and_can_be_deleted() {
+fn service_is_accepted_with_a_warning_and_a_name_that_is_no_dns_label() {
     scenario(async |cluster| {
-        let world = World::new(cluster, "released").await?;
-        let with_finalizers = |mut object: Value, finalizers: Value| {
-            object["metadata"]["finalizers"] = finalizers;
-            object
-        };
-        let obsolete = || json!(["warren.chat/cleanup"]);
-        // The operator must derive a valid Service name from this name, although a Service name may not contain a dot
-        // or begin with a digit.
+        let world = World::new(cluster, "label").await?;
         let mut chat = service(&world.domain(), free_addr()?);
         chat["metadata"]["name"] = json!("1st.chat");
-        chat["spec"]["deletionPolicy"] = json!("Orphan");
-        chat["spec"]["archive"] = json!({"maxAge": 0, "maxBytes": "10Mi"});
+        chat["spec"]["allowedRooms"] =
+            json!({"tenants": [{"namespace": "team", "rooms": ["tea"], "peers": ["missing"]}]});
         world.apply(&secret("component", SECRET)).await?;
-        world.apply(&with_finalizers(chat, obsolete())).await?;
-        let spec = json!({"serviceRef": {"name": "1st.chat"}});
-        world.apply(&with_finalizers(room("stuck", &spec), obsolete())).await?;
-        world
-            .apply(&with_finalizers(room("held", &spec), json!(["warren.chat/cleanup", "example.org/backup"])))
-            .await?;
-        world.kubectl.run(&["delete", "froom", "stuck", "-n", world.name(), "--wait=false"]).await?;
-
+        world.apply(&chat).await?;
         let _operator = world.operator("operator", false)?;
         let accepted = world.wait_for_condition("mucs", "1st.chat", "Accepted", "True").await?;
-        ensure!(accepted["message"].as_str().is_some_and(|text| text.contains("spec.deletionPolicy")), "{accepted}");
-        eventually("the finalizers are removed and the warning is published", async || {
-            let rooms = world.kubectl.run(&["get", "froom", "-n", world.name(), "-o", "name"]).await?;
-            ensure!(!rooms.contains("stuck"), "{rooms}");
-            let (held, chat) = (world.get("froom", "held").await?, world.get("mucs", "1st.chat").await?);
-            ensure!(held["metadata"]["finalizers"] == json!(["example.org/backup"]), "{held}");
-            ensure!(chat["metadata"]["finalizers"].is_null(), "{chat}");
+        ensure!(accepted["message"].as_str().is_some_and(|text| text.contains("peers[0]")), "{accepted}");
+        let services = world.kubectl.run(&["get", "services", "-n", world.name(), "-o", "name"]).await?;
+        ensure!(services.contains("muc-1st-chat-"), "{services}");
+        eventually("the warning is published", async || {
             let events = world.kubectl.run(&["get", "events", "-n", world.name()]).await?;
             ensure!(events.contains("ValidationWarning"), "{events}");
-            let services = world.kubectl.run(&["get", "services", "-n", world.name(), "-o", "name"]).await?;
-            ensure!(services.contains("muc-1st-chat-"), "{services}");
             Ok(())
         })
-        .await?;
-        let release = r#"{"metadata": {"finalizers": null}}"#;
-        world
-            .kubectl
-            .run(&["patch", "froom", "held", "-n", world.name(), "--type=merge", "-p", release])
-            .await
-            .map(drop)
+        .await
     });
 }
