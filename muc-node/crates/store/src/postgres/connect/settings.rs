@@ -16,8 +16,7 @@ use super::tls::{SslMode, TlsSettings};
 const DEFAULT_PORT: u16 = 5432;
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEPALIVE_COUNT: u32 = 3;
-/// Earlier Warren releases read `tcp_user_timeout` as seconds, but libpq reads it as milliseconds. Values below this
-/// threshold would be unusably short as milliseconds, so they are still read as seconds.
+/// Linux's shortest retransmission timeout. A lower `tcp_user_timeout` ends a connection at its first lost packet.
 const MIN_TCP_USER_TIMEOUT_MS: u64 = 200;
 
 /// The libpq parameters that Warren does not support. Each entry has the name, the values that are accepted because
@@ -214,9 +213,10 @@ fn configure_tcp(config: &mut Config, info: &ConnInfo, default_timeout: Duration
     let user_timeout = match positive(info, "tcp_user_timeout")? {
         None => default_timeout,
         Some(millis @ MIN_TCP_USER_TIMEOUT_MS..) => Duration::from_millis(millis),
-        Some(seconds) => {
-            tracing::warn!("tcp_user_timeout in seconds is deprecated: multiply it by 1000, as libpq expects");
-            Duration::from_secs(seconds)
+        Some(millis) => {
+            return Err(format!(
+                "tcp_user_timeout is in milliseconds, and {millis} ms would end healthy connections: multiply it by 1000"
+            ));
         }
     };
     let count = number::<u32>(info, "keepalives_count")?.filter(|count| *count > 0);
@@ -314,8 +314,9 @@ mod tests {
     }
 
     #[test]
-    fn tcp_user_timeout_is_in_milliseconds_except_for_small_values() {
-        for (value, expected) in [(5000, 5), (5, 5), (0, 4)] {
+    fn tcp_user_timeout_is_in_milliseconds() {
+        assert!(parse("host=h tcp_user_timeout=5", &[]).err().unwrap().contains("multiply it by 1000"));
+        for (value, expected) in [(5000, 5), (0, 4)] {
             let settings = parse(&format!("host=h tcp_user_timeout={value}"), &[]).unwrap();
             assert_eq!(settings.config.get_tcp_user_timeout(), Some(&Duration::from_secs(expected)));
         }
