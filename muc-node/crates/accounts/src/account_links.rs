@@ -124,7 +124,7 @@ fn is_usable(db: &mut Snapshot<'_>, link: &AccountLinkRow, settings: &ClientSett
         (LinkPurpose::FirstAdmin, None) => {
             admins::in_admin_group(&link.groups, &settings.clients) && !admins::exist(db, settings)?
         }
-        // A node of an earlier release changes a password without deleting the link. Ids ascend.
+        // A link ends with the password that it was meant to replace. Ids ascend.
         (LinkPurpose::Reset, Some(row)) => {
             check_resettable(&row).is_ok() && password_id(db, &row.name)?.is_none_or(|id| id < link.id)
         }

@@ -153,9 +153,6 @@ impl Accounts {
             return Err(Refusal::TooManyStarts);
         }
         let access = checked?;
-        if (is_new || !access.is_room_stored) && !self.0.host.all_nodes_support_conversations().await {
-            return Err(Refusal::Upgrading);
-        }
         if access.writes.is_empty() {
             return Ok(access);
         }

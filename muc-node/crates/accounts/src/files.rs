@@ -155,10 +155,6 @@ impl Accounts {
             let text = format!("the file is larger than this site's limit of {}", ByteSize(files.max_file_bytes));
             return Err(Refusal::TooLarge(text, files.max_file_bytes));
         }
-        // A room on an older node would not attach the file to its message, so the file would expire.
-        if self.0.host.has_older_nodes() {
-            return Err(Refusal::Temporary("this site is being upgraded: send the file later".to_owned()));
-        }
         let random = random()?;
         let quota = files.user_quota();
         let expires_at = clock::wall().plus(SLOT_LIFETIME);

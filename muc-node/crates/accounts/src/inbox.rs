@@ -95,7 +95,7 @@ fn has_erased_author(
     Ok(record.is_some_and(|body| ErasedUsers::decode(&body).contains(&author, stored_at)))
 }
 
-/// `room_id` is `None` in a message that an earlier release has stored.
+/// Whether the message's room still exists and has its original. Without a `room_id`, any room at that address counts.
 fn has_source(db: &mut Snapshot<'_>, stanza: &Stanza, room_id: Option<RoomId>) -> Result<bool> {
     let Some(address) = source_room(stanza) else { return Ok(true) };
     let Some(room) = db.room(&address)?.filter(|room| room_id.is_none_or(|id| id == room.id)) else {

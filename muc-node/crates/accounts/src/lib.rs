@@ -227,11 +227,17 @@ pub trait Host: Send + Sync {
     /// Counts a notification whose recipients could not be looked up.
     fn count_dropped_notification(&self);
     /// Whether no node of the site runs a release without private conversations.
-    fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool>;
+    fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool> {
+        Box::pin(async { true })
+    }
     /// Whether a node of the site is known to run an earlier release.
-    fn has_older_nodes(&self) -> bool;
+    fn has_older_nodes(&self) -> bool {
+        false
+    }
     /// Whether a node of the site may run a release that does not read the batches of read positions.
-    fn needs_versioned_positions(&self) -> bool;
+    fn needs_versioned_positions(&self) -> bool {
+        false
+    }
     /// Reports how long the oldest unfinished request has been waiting.
     fn report_request_delay(&self, delay: Duration);
     /// The node's clocks, checked for jumps.

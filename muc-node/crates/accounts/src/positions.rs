@@ -204,12 +204,6 @@ impl Accounts {
     }
 
     async fn finish_round(&self, round: Round) {
-        let changed = round.written.iter().filter(|written| !written.changes.is_empty());
-        let names: Vec<_> = changed.map(|written| name_of(&written.account)).collect();
-        if !names.is_empty() && self.0.host.needs_versioned_positions() {
-            // A failure has been logged. It costs only a notification on the older nodes.
-            drop(self.write(move |tx| Ok(names.iter().try_for_each(|name| tx.touch(name))?)).await);
-        }
         let host = &*self.0.host;
         for (account, data) in &round.refreshed {
             self.online().update_positions(account, host, |known| known.replace_all(data, account));

@@ -5,7 +5,6 @@ mod logins;
 mod notifications;
 mod positions;
 mod references;
-mod uploads;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
@@ -36,7 +35,6 @@ struct Recorder {
     /// Stanzas and disconnections, as text.
     output: Mutex<Vec<String>>,
     groups: Mutex<Arc<Groups>>,
-    has_older_nodes: Mutex<bool>,
     request_delay: Mutex<Duration>,
     pushes: Mutex<Vec<Push>>,
 }
@@ -62,22 +60,9 @@ impl Host for Recorder {
         self.pushes.lock().unwrap().push(push);
     }
 
-    fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool> {
-        Box::pin(async { true })
-    }
-
     fn report_lost_topics(&self, _: BTreeSet<String>) {}
 
     fn report_omitted_bookmarks(&self, _: Vec<BareJid>) {}
-
-    fn has_older_nodes(&self) -> bool {
-        *self.has_older_nodes.lock().unwrap()
-    }
-
-    fn needs_versioned_positions(&self) -> bool {
-        // The nodes of these tests share a SQLite store, which has no batches.
-        true
-    }
 
     fn report_request_delay(&self, delay: Duration) {
         *self.request_delay.lock().unwrap() = delay;

@@ -110,7 +110,7 @@ impl Holds {
 fn suspended_at(rows: &RoomRows) -> Option<Seq> {
     let record = rows.records.iter().find(|record| *record.key == *RecordRow::SUSPENDED)?;
     let position = Seq(u64::from_be_bytes(record.body.as_slice().try_into().ok()?));
-    // A release before 0.5.0 leaves the record in place when the room is declared again.
+    // The record does not apply to a room that is declared again.
     rows.room.object_uid.is_empty().then_some(position)
 }
 

@@ -40,8 +40,6 @@ pub(super) enum Refusal {
     TooManyStarts,
     #[error("too many requests for private conversations: try again in a moment")]
     Busy,
-    #[error("a conversation cannot start while a part of the service is being upgraded or restarted: try again later")]
-    Upgrading,
     #[error(transparent)]
     Failed(#[from] Error),
 }
@@ -64,7 +62,7 @@ impl Refusal {
             Self::Ended | Self::EndedElsewhere => (ErrorType::Cancel, Condition::Gone { new_address: None }),
             Self::Blocking => return blocked_error(request),
             Self::Undeliverable => (ErrorType::Cancel, Condition::ServiceUnavailable),
-            Self::TooManyStarts | Self::Busy | Self::Upgrading => (ErrorType::Wait, Condition::ResourceConstraint),
+            Self::TooManyStarts | Self::Busy => (ErrorType::Wait, Condition::ResourceConstraint),
             // As the response to a self-ping, this condition does not make a client leave the room (XEP-0410).
             Self::Failed(_) => (ErrorType::Wait, Condition::RemoteServerTimeout),
         };

@@ -117,13 +117,12 @@ pub(crate) struct Inquiry {
 
 struct Decision {
     verdict: Verdict,
-    is_new: bool,
     write: Option<ItemRow>,
 }
 
 impl From<Verdict> for Decision {
     fn from(verdict: Verdict) -> Self {
-        Self { verdict, is_new: false, write: None }
+        Self { verdict, write: None }
     }
 }
 
@@ -154,7 +153,7 @@ impl Inquiry {
             let mut own = new_membership(from);
             mark_used(&mut own);
             let write = is_new.then(|| item(&account, &self.room, &own));
-            return Ok(Decision { verdict: Verdict::Accepted, is_new, write });
+            return Ok(Decision { verdict: Verdict::Accepted, write });
         }
         if is_new && local_copy(db, &self.room, &account)? != LocalCopy::Unclaimed {
             return Ok(Verdict::Gone.into());
@@ -168,7 +167,7 @@ impl Inquiry {
         let mut own = stored.clone().unwrap_or_else(|| new_membership(from));
         mark_used(&mut own);
         let write = (stored.as_ref() != Some(&own)).then(|| item(&account, &self.room, &own));
-        Ok(Decision { verdict: Verdict::Accepted, is_new, write })
+        Ok(Decision { verdict: Verdict::Accepted, write })
     }
 }
 
@@ -180,9 +179,6 @@ impl Accounts {
         let decision = self.read(move |db| first.decide(db, is_switched_off)).await?;
         if decision.write.is_none() {
             return Ok(decision.verdict);
-        }
-        if decision.is_new && !self.0.host.all_nodes_support_conversations().await {
-            return Err(Error::Unavailable(Refusal::Upgrading.to_string()));
         }
         self.write(move |tx| {
             let decision = inquiry.decide(tx, is_switched_off)?;

@@ -24,7 +24,7 @@ impl Accounts {
         match self.prepare(&mut message).await {
             Ok(_) => {}
             Err(Refusal::Failed(error)) => return Err(error),
-            Err(refusal @ (Refusal::TooManyStarts | Refusal::Busy | Refusal::Upgrading)) => {
+            Err(refusal @ (Refusal::TooManyStarts | Refusal::Busy)) => {
                 return Err(Error::Unavailable(refusal.to_string()));
             }
             Err(_) => return Ok(Verdict::Refused),

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use warren_model::UnixMs;
 use warren_os::clock;
-use warren_store::accounts::{AccountRow, CredentialKind, Snapshot, Transaction};
+use warren_store::accounts::{AccountRow, CredentialKind, Transaction};
 
 use super::usable_groups;
 use crate::{Accounts, Result, check_active, credentials};
@@ -105,7 +105,7 @@ impl Accounts {
             let mut due = Vec::new();
             for row in tx.due_refreshes(now, max)? {
                 tx.postpone_refresh(&row.name, clock::wall().plus(lease))?;
-                let is_needed = rejected_since(tx, &row)?.is_some()
+                let is_needed = tx.rejected_since(&row.name)?.is_some()
                     || crate::push::has_topic(tx, &row.name)?
                     || tx.credentials(&row.name)?.iter().any(|credential| credentials::is_valid(credential, now));
                 if let (Some(issuer), Some(subject), Some(refresh_token)) = (row.issuer, row.subject, row.refresh_token)
@@ -127,7 +127,7 @@ impl Accounts {
             let row = tx.account(&name)?.filter(|row| row.refresh_token.as_ref() == Some(&used_token));
             let Some(mut row) = row else { return Ok(TokenFate::Kept) };
             let now = clock::wall();
-            let rejected_since = rejected_since(tx, &row)?;
+            let rejected_since = tx.rejected_since(&row.name)?;
             row.refresh_at = match result {
                 Refresh::Verified { groups, refresh_token, valid_for, refresh_in } => {
                     row.groups = usable_groups(groups).unwrap_or_else(|error| {
@@ -213,9 +213,4 @@ fn suspend(tx: &mut Transaction<'_>, row: &mut AccountRow) -> Result<()> {
     // The account's creation is in the past for every node, even if the clocks differ.
     row.valid_until = Some(row.created_at);
     Ok(())
-}
-
-/// Ignores the record unless the account is suspended, because a login on a node of an earlier release leaves it behind.
-fn rejected_since(db: &mut Snapshot<'_>, row: &AccountRow) -> Result<Option<UnixMs>> {
-    if row.valid_until == Some(row.created_at) { Ok(db.rejected_since(&row.name)?) } else { Ok(None) }
 }

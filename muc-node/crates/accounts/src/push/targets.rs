@@ -59,10 +59,6 @@ impl Accounts {
 
     /// Gives the account of the browser session `token` a new ntfy topic with 120 random bits.
     pub async fn replace_ntfy_topic(&self, account: &Account, token: &str) -> Result<()> {
-        // An older node would keep the topic at a password reset.
-        if self.0.host.has_older_nodes() {
-            return Err(Error::Unavailable("the site is being upgraded: try again when that has finished".to_owned()));
-        }
         let topic = format!("warren-{}", BASE32_NOPAD.encode(&random::<15>()?).to_lowercase());
         self.put_push_target(account, token, Target::Ntfy { topic }).await
     }

@@ -21,26 +21,23 @@ impl Node {
 }
 
 #[tokio::test]
-async fn requests_take_effect_in_order_and_reach_the_other_node() {
+async fn requests_take_effect_in_order() {
     let site = Site::new();
-    let [first, second] = [site.node(), site.node()];
-    first.add("ann", &[]).await;
-    first.connect("ann", "secret", "a").await;
-    second.connect("ann", "secret", "b").await;
+    let node = site.node();
+    node.add("ann", &[]).await;
+    node.connect("ann", "secret", "a").await;
     let retract = pubsub(&format!("<retract node='{DISPLAYED}'><item id='old@rooms.example.org'/></retract>"));
-    first.send_iq("ann", "set", "old", &publish("old@rooms.example.org", "retracted"));
+    node.send_iq("ann", "set", "old", &publish("old@rooms.example.org", "retracted"));
     for number in 0..100 {
-        first.send_iq("ann", "set", &format!("p{number}"), &publish(ROOM, &format!("m{number}")));
+        node.send_iq("ann", "set", &format!("p{number}"), &publish(ROOM, &format!("m{number}")));
     }
-    first.send_iq("ann", "set", "retract", &retract);
-    first.send_iq("ann", "get", "list", &pubsub(&format!("<items node='{DISPLAYED}'/>")));
+    node.send_iq("ann", "set", "retract", &retract);
+    node.send_iq("ann", "get", "list", &pubsub(&format!("<items node='{DISPLAYED}'/>")));
 
-    let list = first.expect("id='list'").await;
+    let list = node.expect("id='list'").await;
     assert!(list.contains("id='m99'") && !list.contains("retracted"), "{list}");
-    for node in [&first, &second] {
-        assert!(node.expect("id='m99'").await.contains("pubsub#event"));
-    }
-    let output = first.remaining_output().await;
+    assert!(node.expect("id='m99'").await.contains("pubsub#event"));
+    let output = node.remaining_output().await;
     assert_eq!(output.iter().filter(|line| line.contains("type='result'")).count(), 102);
 }
 

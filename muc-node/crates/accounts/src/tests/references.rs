@@ -26,7 +26,7 @@ impl Site {
         self.connect().unwrap().read(|db| db.count_inbox("ann")).unwrap()
     }
 
-    /// Unbinds a link. With `declared` unset, it is then like one that release e68484c4 has stored.
+    /// Removes the id of its room from a link.
     fn unbind(&self, id: u64, declared: bool) {
         let unbind = |tx: &mut Transaction<'_>| {
             let link = tx.guest_links(UnixMs(0))?.into_iter().find(|link| link.id == id).unwrap();

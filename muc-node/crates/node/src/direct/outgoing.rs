@@ -46,7 +46,7 @@ impl Retained {
 struct Channel {
     /// The gateway's node. `None` until the next cluster view shows whether that node exists.
     node: Option<Incarnation>,
-    /// The node has announced that it serves direct clients. A node of an earlier release never does.
+    /// The node has announced that it serves direct clients.
     announced: bool,
     /// The records for the next frame.
     pending: Vec<Record>,

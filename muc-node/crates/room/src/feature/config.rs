@@ -14,7 +14,7 @@ use crate::state::Entry;
 /// Applies the configuration from the room's FederatedRoom resource. An empty `uid` means that the resource was deleted
 /// and the room continues without it.
 pub(crate) fn apply_declaration(room: &mut Room, uid: String, generation: Generation, config: &RoomConfig) {
-    // A deletion passes the room's last configuration, so it also covers a room that an earlier release has declared.
+    // A deletion passes the room's last configuration, so it records the namespace too.
     let namespace = config.namespace();
     if let Some(config) = room.info.accept_declaration(uid, generation, config) {
         room.federation().sharing().prepare_promotion(&config);

@@ -63,8 +63,7 @@ fn requested_members(stanza: &Stanza, site: &Site) -> Option<[BareJid; 2]> {
     is_valid.then_some([sender, with])
 }
 
-/// The configuration of a new conversation. It uses no setting that release e68484c4 lacks, so a node of that release
-/// also keeps the room hidden and members-only.
+/// The configuration of a new conversation.
 pub fn initial_config(room: &BareJid, starter: BareJid, site: &Site, now: Now) -> RoomConfig {
     let mut config = create::user_created_config(room, starter, site, now);
     config.members_only = true;

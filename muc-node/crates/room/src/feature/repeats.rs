@@ -54,7 +54,7 @@ struct Repeat {
 }
 
 impl Repeats {
-    /// Restores the stored digests, and adds those of `messages` that an earlier release logged without one.
+    /// Restores the stored digests, and adds those of `messages` that are newer than all of them.
     pub(super) fn restore(records: &[RecordRow], messages: &[Arc<DecodedRow>], info: &RoomInfo) -> Self {
         let mut digests = Digests::restore(records);
         let newest = digests.newest_position();

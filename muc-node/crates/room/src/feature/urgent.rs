@@ -96,8 +96,8 @@ pub(crate) fn is_urgent_bytes(content: &[u8]) -> bool {
     HEADERS.find(content).is_some() && Content::parse(content).is_ok_and(|content| is_urgent(&content))
 }
 
-/// Whether a logged message causes an urgent notification. A correction would repeat that of its original, and an
-/// earlier release lets its guests set the header.
+/// Whether a logged message causes an urgent notification. A correction would repeat that of its original, and a
+/// guest cannot page, whichever header another site has let through.
 pub(super) fn is_page(logged: &DecodedRow, content: &Content) -> bool {
     is_urgent(content)
         && !content.has_ns(ns::CORRECT)

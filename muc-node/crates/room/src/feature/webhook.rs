@@ -64,9 +64,6 @@ pub(super) fn add(room: &mut Room, name: &str, webhook: &Webhook) -> Result<Impa
             format!("this site's administrators do not manage {address}: choose another room")
         }
         Some(_) => format!("{address} already has the webhook {name}: choose another name"),
-        None if room.info.site().has_older_nodes => {
-            "the site is being upgraded: try again when that has finished".to_owned()
-        }
         None if !is_name => format!("write a name of 1 to {MAX_NAME_BYTES} lower-case letters, digits and hyphens"),
         None if !is_visible(&nick) || nick.chars().count() > MAX_NICK_CHARS => {
             format!("write a sender's name of 1 to {MAX_NICK_CHARS} characters, in one writing direction")

@@ -1,7 +1,6 @@
 //! The record of recent deletions, which lets a node forget a deleted account without reading all others.
 //!
-//! Each row names the deletion before it. A gap in that chain shows that a row was pruned, or that a node of release
-//! e68484c4 deleted an account and only set [`super::Meta::last_deletion`].
+//! Each row names the deletion before it. A gap in that chain shows that a row was pruned.
 
 use super::{Snapshot, Transaction};
 use crate::StoreError;

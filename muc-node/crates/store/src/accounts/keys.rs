@@ -1,7 +1,7 @@
 //! The keys of pairing. Like accounts, they belong to no shard, and any node may write them.
 //!
-//! One row holds the state of all pairings. A peer's key is also a column of its FederationPeer's row. Release 0.2.0
-//! uses only that column, and its disappearance shows that the object was deleted or replaced.
+//! One row holds the state of all pairings. A peer's key is also a column of its FederationPeer's row. Its
+//! disappearance shows that the object was deleted or replaced.
 
 use serde::{Deserialize, Serialize};
 use warren_model::{Body, ObjectKind, Pairing, SavedIdentity, Secret, StandbyRole};
@@ -120,7 +120,7 @@ impl Transaction<'_> {
         )
     }
 
-    /// Keeps a node of release 0.2.0 from redeeming the code with this pin.
+    /// Records that the code with this pin is spent, which outlasts its FederationPeer.
     pub fn mark_code_used(&mut self, code: &str) -> Result<()> {
         self.execute("INSERT INTO used_code (code) VALUES (?1) ON CONFLICT DO NOTHING", [code.into()])
     }

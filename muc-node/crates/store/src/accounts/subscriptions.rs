@@ -1,5 +1,4 @@
-//! Web Push subscriptions. Each is part of a browser session's row, so that it ends with the session, even on a node of
-//! an earlier release.
+//! Web Push subscriptions. Each is part of a browser session's row, so that it ends with the session.
 
 use warren_model::UnixMs;
 

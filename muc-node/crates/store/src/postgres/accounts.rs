@@ -9,7 +9,6 @@ use crate::sql::{Columns, Statement};
 use crate::{StoreError, accounts};
 
 /// The migration step that adds the account tables. The index on `affiliation` finds the rooms of a user's bookmarks.
-/// Nodes of earlier releases ignore these tables.
 pub const TABLES: &str = r#"
 CREATE TABLE IF NOT EXISTS account_meta (
     one bool PRIMARY KEY CHECK (one),

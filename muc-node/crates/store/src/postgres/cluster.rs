@@ -40,8 +40,8 @@ pub(super) struct Shards {
     hash: String,
 }
 
-/// The live nodes, each with the number of client connections that it has last reported. Releases before 0.5.0 report
-/// none.
+/// The live nodes, each with the number of client connections that it has last reported. That is `None` before its
+/// first heartbeat.
 pub type Census = BTreeMap<Incarnation, Option<u64>>;
 
 const NODES: &str = "SELECT incarnation, name, address, beat, gone, closed_by FROM pod ORDER BY incarnation";

@@ -5,7 +5,7 @@ use super::session::Call;
 use crate::StoreError;
 use crate::files::Connection;
 
-/// The migration step. The triggers on the log also cover the writes of earlier releases. Most files are compressed
+/// The migration step. Most files are compressed
 /// already, so `EXTERNAL` spares the server the attempt. The key avoids `gen_random_uuid`, which needs version 13.
 ///
 /// Only deletions trigger a vacuum of the data. A vacuum after inserts would write each page again for its hint bits,

@@ -14,7 +14,7 @@ use crate::search::{Connection, Dialect};
 use crate::sql::read::decode_first;
 use crate::sql::{Columns, Statement};
 
-/// The migration step. The triggers also cover the writes of earlier releases. `fastupdate` is off, because every
+/// The migration step. `fastupdate` is off, because every
 /// lookup would scan the pending list. Hashes do not compress, and storing them out of line keeps the heap small.
 pub const TABLES: &str = "
 CREATE TABLE IF NOT EXISTS search_block (
@@ -46,7 +46,7 @@ CREATE TRIGGER log_updated AFTER UPDATE ON log REFERENCING OLD TABLE AS old_rows
 CREATE TRIGGER log_deleted AFTER DELETE ON log REFERENCING OLD TABLE AS old_rows EXECUTE FUNCTION search_invalidate();
 ";
 
-/// The migration step. The default also marks the blocks that a node of an earlier release writes later.
+/// The migration step.
 pub const OUTDATED: &str = "
 ALTER TABLE search_block ADD COLUMN IF NOT EXISTS outdated bool NOT NULL DEFAULT true;
 CREATE INDEX IF NOT EXISTS search_block_outdated ON search_block (room, block) WHERE outdated;

@@ -171,17 +171,6 @@ fn leave_that_found_no_owner_is_repeated_when_the_room_is_loaded() {
 }
 
 #[test]
-fn older_node_counts_until_it_has_left_the_cluster() {
-    let mut site = Site::new(Transport::None);
-    site.input(0, crate::Input::ConnectedToOlder(warren_model::Incarnation(2)));
-    site.partition(0, 1);
-    site.read_view(0);
-    assert!(site.node(0).site().has_older_nodes);
-    site.kill(1, 0);
-    assert!(!site.node(0).site().has_older_nodes);
-}
-
-#[test]
 fn leave_waits_until_the_owner_of_the_room_is_reachable() {
     let mut site = Site::new(Transport::None);
     let alice = site.join("alice", 0);

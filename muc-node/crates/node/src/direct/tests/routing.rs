@@ -177,7 +177,6 @@ fn vcard_request_goes_to_the_account_store_and_other_requests_for_a_lost_session
 fn node_that_has_not_announced_a_gateway_gets_no_output() {
     let mut site = Site::new(Transport::None);
     let alice = site.join("alice", 0);
-    // A node of an earlier release ignores the frames of this path, and sends none.
     site.start(3);
     site.black_hole(0, 3);
     site.read_view(0);

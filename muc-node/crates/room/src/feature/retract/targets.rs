@@ -41,7 +41,7 @@ pub(crate) struct Arrival<'a> {
 pub(super) struct RemovalTargets(BTreeMap<BareJid, Targets>);
 
 impl RemovalTargets {
-    /// Restores the records, and adds the removals among `messages`, which an earlier release may have logged.
+    /// Restores the records, and adds the removals among `messages` that they lack.
     pub(super) fn restore(records: &[RecordRow], messages: &[Arc<DecodedRow>], room: &BareJid) -> Self {
         let mut targets = Self(Targets::restore(records).collect());
         for logged in messages {

@@ -95,7 +95,7 @@ fn places(digest: MessageDigest) -> [Option<u64>; 2] {
 }
 
 impl RemovedIds {
-    /// Restores the records, and adds the tombstones among `messages`, which an earlier release may have written.
+    /// Restores the records, and adds the tombstones among `messages` that they lack.
     pub(super) fn restore(records: &[RecordRow], messages: &[Arc<DecodedRow>], info: &RoomInfo) -> Self {
         let mut removed = Self::default();
         for record in records {

@@ -112,7 +112,7 @@ impl ConnInfo {
     /// The items of `host`, `hostaddr` or `port`.
     ///
     /// If `host` is given several times, libpq keeps only the last value. Warren instead appends each repeated host and
-    /// its port to the list, as its earlier releases did.
+    /// its port to the list.
     pub fn list(&self, name: &str) -> Vec<&str> {
         let repeated = |name| self.values.get(name).is_some_and(|values| values.len() > 1);
         if !repeated("host") && !repeated("hostaddr") {
@@ -135,7 +135,7 @@ impl ConnInfo {
         Self { values: PARAMETERS.iter().filter_map(lookup).collect(), ..Self::default() }
     }
 
-    /// Adds a parameter, translating the aliases that libpq or earlier releases accept.
+    /// Adds a parameter, translating its aliases.
     pub fn set(&mut self, name: &str, value: Vec<u8>) -> Result<(), String> {
         let (name, value) = match (name, value.as_slice()) {
             ("ssl", b"true") | ("requiressl", b"1") => ("sslmode", b"require".to_vec()),
