@@ -16,6 +16,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
+use slab::Slab;
 use warren_model::Blocklists;
 use warren_xmpp::direct::{self, ConnectionId, Delivery, GatewayId};
 use warren_xmpp::{StreamCondition, StreamFault};
@@ -27,7 +28,6 @@ use crate::negotiation::Authenticated;
 use crate::outgoing::{Outgoing, Usage, recipient};
 use crate::session::{EndReason, Session};
 use crate::settings::Settings;
-use crate::slab::Slab;
 use crate::stream::Stream;
 use crate::{account, blocking};
 pub use shutdown::MAX_SHUTDOWN_TIME;
@@ -92,20 +92,16 @@ impl Gateway {
         if settings.domain != self.settings.domain {
             self.end_all(EndReason::Revoked, &StreamFault::new(StreamCondition::HostGone, "the domain has changed"));
         }
-        for index in self.streams.indexes() {
-            if let Some(stream) = self.streams.get_mut(index) {
-                stream.wire.set_limits(settings.decoder_limits());
-            }
+        for (_, stream) in &mut self.streams {
+            stream.wire.set_limits(settings.decoder_limits());
         }
         self.settings = settings;
     }
 
     /// Replaces the blocklists (XEP-0191) of all accounts.
     pub fn set_blocklists(&mut self, lists: Arc<Blocklists>) {
-        for slot in self.sessions.indexes() {
-            if let Some(session) = self.sessions.get_mut(slot) {
-                session.blocklist = lists.of(&session.login().account).cloned();
-            }
+        for (_, session) in &mut self.sessions {
+            session.blocklist = lists.of(&session.login().account).cloned();
         }
         self.blocklists = lists;
     }
@@ -344,8 +340,8 @@ impl Gateway {
 
     /// Ends all streams with a stream error, and all sessions.
     pub fn end_all(&mut self, reason: EndReason, fault: &StreamFault) {
-        self.streams.indexes().for_each(|index| self.end_stream(StreamId(index), reason, Some(fault)));
-        self.sessions.indexes().for_each(|slot| self.end_session(slot, reason, Some(fault)));
+        (0..self.streams.capacity()).for_each(|index| self.end_stream(StreamId(index), reason, Some(fault)));
+        (0..self.sessions.capacity()).for_each(|slot| self.end_session(slot, reason, Some(fault)));
     }
 
     /// The number of sessions, including those that wait for resumption.
@@ -384,7 +380,7 @@ impl Gateway {
 
     /// Ends a session, and its stream if it has one.
     fn end_session(&mut self, slot: usize, reason: EndReason, fault: Option<&StreamFault>) {
-        let Some(mut session) = self.sessions.remove(slot) else { return };
+        let Some(mut session) = self.sessions.try_remove(slot) else { return };
         let account = session.login().account.clone();
         self.directory.remove_session(&account, slot);
         self.awaiting_ack.remove(&slot);
@@ -421,7 +417,7 @@ impl Gateway {
     }
 
     fn remove_stream(&mut self, id: StreamId) -> Option<Stream> {
-        let stream = self.streams.remove(id.0)?;
+        let stream = self.streams.try_remove(id.0)?;
         self.directory.remove_stream(&stream.login().account, id);
         Some(stream)
     }

@@ -31,7 +31,6 @@ mod queue;
 mod routing;
 mod session;
 mod settings;
-mod slab;
 mod stream;
 pub mod upload;
 mod wire;

@@ -79,7 +79,7 @@ impl Gateway {
         let request = Head { from: None, to: None, ..iq.head.clone() };
         let label = iq.content.find("bind", BIND).and_then(|it| Some(it.children().find("resource", BIND)?.text()));
         self.generation = self.generation.wrapping_add(1);
-        let slot = self.sessions.next_index();
+        let slot = self.sessions.vacant_key();
         let connection = ConnectionId::new(self.port, u32::try_from(slot).unwrap_or(u32::MAX), self.generation);
         let resource = direct::resource(&label.unwrap_or_default(), self.id, connection);
         let Some(jid) = login.account.with_resource_str(&resource).ok().filter(|_| has_room) else {

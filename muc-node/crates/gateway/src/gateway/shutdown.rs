@@ -8,7 +8,7 @@ use warren_xmpp::{StreamCondition, StreamFault};
 
 use super::Gateway;
 use crate::io::Output;
-use crate::session::{EndReason, Session};
+use crate::session::EndReason;
 
 /// The longest time from [`Gateway::begin_shutdown`] until all sessions have ended.
 pub const MAX_SHUTDOWN_TIME: Duration = Duration::from_secs(5);
@@ -30,11 +30,11 @@ impl Gateway {
 
     pub(super) fn advance_shutdown(&mut self, now: Duration) {
         let Some(mut stop_at) = self.stop_at else { return };
-        if self.sessions.indexes().all(|slot| self.sessions.get_mut(slot).is_none_or(Session::is_settled)) {
+        if self.sessions.iter_mut().all(|(_, session)| session.is_settled()) {
             stop_at = stop_at.min(now + DRAIN_TIME);
         }
         self.stop_at = Some(stop_at);
-        if now >= stop_at || self.sessions.len() == 0 {
+        if now >= stop_at || self.sessions.is_empty() {
             let fault = StreamFault::new(StreamCondition::SystemShutdown, "the node is shutting down: reconnect");
             self.end_all(EndReason::Shutdown, &fault);
         }

@@ -37,8 +37,8 @@ impl Gateway {
             return;
         }
         self.swept_at = now;
-        self.streams.indexes().for_each(|index| self.sweep_stream(StreamId(index), now));
-        for slot in self.sessions.indexes() {
+        (0..self.streams.capacity()).for_each(|index| self.sweep_stream(StreamId(index), now));
+        for slot in 0..self.sessions.capacity() {
             match self.sessions.get_mut(slot).map(|session| session.sweep(&self.settings, now)) {
                 Some(Ok(stream)) => self.writable.extend(stream),
                 Some(Err(EndReason::Resync)) => {
@@ -84,11 +84,9 @@ impl Gateway {
             return;
         }
         let mut backlogs = Vec::new();
-        for slot in self.sessions.indexes() {
-            if let Some(session) = self.sessions.get_mut(slot) {
-                session.discard_unacked();
-                backlogs.push((session.unsent_bytes(), slot));
-            }
+        for (slot, session) in &mut self.sessions {
+            session.discard_unacked();
+            backlogs.push((session.unsent_bytes(), slot));
         }
         backlogs.sort_unstable();
         // The margin keeps this scan from running for every delivery.
