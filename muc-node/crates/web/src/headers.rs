@@ -4,6 +4,8 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 
 use axum::http::{HeaderMap, HeaderName};
+use http_range_header::{RangeUnsatisfiableError, parse_range_header};
+use mime::Mime;
 
 const MAX_MEDIA_TYPE_BYTES: usize = 127;
 
@@ -14,25 +16,19 @@ pub(crate) fn text(headers: &HeaderMap, name: HeaderName) -> &str {
 
 /// The type and subtype of a `Content-Type` header, in lower case.
 pub fn media_type(header: &str) -> Option<String> {
-    let essence = header.split(';').next()?.trim();
-    let (type_, subtype) = essence.split_once('/')?;
-    let is_name =
-        |name: &str| !name.is_empty() && name.chars().all(|c| c.is_ascii_alphanumeric() || "+-._".contains(c));
-    (essence.len() <= MAX_MEDIA_TYPE_BYTES && is_name(type_) && is_name(subtype)).then(|| essence.to_ascii_lowercase())
+    let media_type: Mime = header.parse().ok()?;
+    let essence = media_type.essence_str();
+    (essence.len() <= MAX_MEDIA_TYPE_BYTES && !essence.ends_with('/')).then(|| essence.to_owned())
 }
 
 /// The part of `size` bytes that a `Range` header selects, which is empty if the range is unsatisfiable. Returns `None`
-/// for anything but one valid range, which a server may ignore (RFC 9110 section 14.2).
+/// for anything but one range within the file, because a server may ignore the header (RFC 9110 section 14.2).
 pub fn byte_range(header: &str, size: u64) -> Option<Range<u64>> {
-    let number = |text: &str| text.parse::<u64>().ok();
-    match header.strip_prefix("bytes=")?.split_once('-')? {
-        ("", length) => Some(size.saturating_sub(number(length)?)..size),
-        (first, "") => Some(number(first)?..size),
-        (first, last) => {
-            let first = number(first)?;
-            let last = number(last)?;
-            (first <= last).then_some(first..size.min(last.saturating_add(1)))
-        }
+    let parsed = parse_range_header(header).ok().filter(|parsed| parsed.ranges.len() == 1)?;
+    match parsed.validate(size).as_deref() {
+        Ok([range]) => Some(*range.start()..size.min(range.end() + 1)),
+        Err(RangeUnsatisfiableError::RangeReversed) => Some(0..0),
+        _ => None,
     }
 }
 

@@ -18,7 +18,7 @@ use warren_os::clock;
 
 use crate::account_link::has_recent_reset;
 use crate::files;
-use crate::headers::browser_name;
+use crate::headers::{browser_name, text};
 use crate::response::{Refusal, redirect, with_cookie};
 use crate::site::{CurrentSite, Website};
 
@@ -57,7 +57,7 @@ pub(super) async fn start(
     headers: &HeaderMap,
 ) -> Result<Response, Refusal> {
     let accounts = &site.services().accounts;
-    let browser = browser_name(headers.get(USER_AGENT).and_then(|value| value.to_str().ok()).unwrap_or_default());
+    let browser = browser_name(text(headers, USER_AGENT));
     let token = accounts.create_session(account, &browser, site.clients().session_lifetime).await?;
     if let Some(time) = authenticated_at {
         accounts.set_authentication_time(token.expose(), time.min(clock::wall())).await?;

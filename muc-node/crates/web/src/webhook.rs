@@ -217,7 +217,7 @@ async fn read_message(
         }
         refusal
     })?;
-    let content_type = request.get(CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let content_type = headers::text(request, CONTENT_TYPE);
     payload::to_message(content_type, &body, urgent_posts).map_err(|error| {
         let is_too_long = matches!(error, payload::Error::TooLong(_));
         Refusal::new(
@@ -237,7 +237,7 @@ async fn authenticate(
     address: Address,
     request: &HeaderMap,
 ) -> Result<((BareJid, String), Option<UrgentPosts>), Refusal> {
-    let bearer = request.get(AUTHORIZATION).and_then(|value| headers::bearer_token(value.to_str().ok()?));
+    let bearer = headers::bearer_token(headers::text(request, AUTHORIZATION));
     let token = address.token.as_deref().or(bearer).ok_or_else(unauthorized)?;
     let settings = site.settings();
     let room = format!("{}@{}", address.room, settings.service.domain);

@@ -122,7 +122,7 @@ async fn bodies_of_common_senders_arrive_as_text() {
         (JSON, blocks, "<body>Deployed\nOpen (https://ci.example/1)</body>"),
         ("multipart/form-data; boundary=b", multipart, "<body>hi</body>"),
         (FORM, "channel=ops&payload=%7B%22text%22%3A%22hi%22%7D", "<body>hi</body>"),
-        (JSON, "{\"text\":\"two\nlines\"}", "<body>two\nlines</body>"),
+        (FORM, "Release 2.4 is deployed", "<body>Release 2.4 is deployed</body>"),
         (JSON, "\u{feff}{\"text\":\"hi\"}", "<body>hi</body>"),
         (&format!("{FORM}; charset=ISO-8859-1"), "payload=%7B%22text%22%3A%22caf%E9%22%7D", "<body>café</body>"),
     ] {

@@ -1,6 +1,4 @@
 //! Converts the body of a webhook request into a message. The module is public for the fuzz target.
-//!
-//! Few senders repeat a refused post, so a body that is slightly malformed is repaired instead.
 
 mod alertmanager;
 mod alerts;
@@ -14,21 +12,29 @@ mod markup;
 mod slack;
 mod text;
 
-use serde_json::Value;
+use mime::Mime;
+use serde_json::{Map, Value};
 use warren_model::UrgentPosts;
 use warren_node::admin::{Alert, AlertState, Post};
 
 use self::alerts::Member;
-use self::charset::Charset;
 use self::form::Form;
-use crate::headers;
 
 /// Why a body cannot be posted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The body is binary data.
-    #[error("the body is not text: send it uncompressed, and post a link instead of a file")]
-    NotText,
+    /// The `Content-Type` header is malformed.
+    #[error("the header Content-Type is invalid ({0}): send application/json or text/plain, or omit it")]
+    InvalidContentType(String),
+    /// The declared charset has this name.
+    #[error("the charset {0} is unknown: send UTF-8")]
+    UnknownCharset(String),
+    /// The body is binary data, or text in another charset than this one.
+    #[error(
+        "the body is not text in {0}: send uncompressed UTF-8, or name its charset, as in Content-Type: text/plain; \
+         charset=windows-1252. In PowerShell, add `; charset=utf-8` to -ContentType"
+    )]
+    NotText(&'static str),
     /// The text has this many characters.
     #[error(
         "the text has {0} characters and the limit is {max}, so nothing was stored: post less, or a link",
@@ -36,8 +42,17 @@ pub enum Error {
     )]
     TooLong(usize),
     /// The body should be JSON, and is not.
-    #[error("the JSON is invalid ({0}): to post it as it is, send Content-Type: text/plain")]
+    #[error(
+        "the JSON is invalid ({0}): write it with a tool that escapes the text, such as jq. To post it as it is, send \
+         Content-Type: text/plain"
+    )]
     InvalidJson(String),
+    /// A form has a `+` or an `&` that seems to belong to its text.
+    #[error(
+        "the form has a + or an & that is not encoded: send each field with curl --data-urlencode. To post it as it \
+         is, send Content-Type: text/plain"
+    )]
+    UnencodedForm,
     /// The body is declared to be a multipart form, and is not.
     #[error("the multipart form is invalid ({0}): send JSON or plain text instead")]
     InvalidMultipart(String),
@@ -77,7 +92,7 @@ impl From<String> for Message {
 /// Returns a text that is not empty, fits into a post and has only characters that XML allows.
 ///
 /// # Errors
-/// If the body is malformed beyond repair, or has no text or too much.
+/// If the body is malformed, or has no text or too much.
 pub fn to_text(content_type: &str, body: &[u8]) -> Result<String, Error> {
     Ok(to_message(content_type, body, None)?.text)
 }
@@ -90,12 +105,17 @@ pub(super) fn to_message(content_type: &str, body: &[u8], urgent: Option<&Urgent
 
 /// `curl -d` labels every body as a form, so the body decides unless it is declared to be plain text or multipart.
 fn extract(content_type: &str, body: &[u8], urgent: Option<&UrgentPosts>) -> Result<Message, Error> {
-    let charset = Charset::of(content_type);
-    if headers::lists(content_type, "multipart/form-data") {
-        return from_form(&Form::multipart(content_type, body)?, urgent);
+    let media_type: Mime = match content_type {
+        "" => mime::APPLICATION_WWW_FORM_URLENCODED,
+        _ => content_type.parse().map_err(|error| Error::InvalidContentType(format!("{error}")))?,
+    };
+    if media_type.essence_str() == "multipart/form-data" {
+        let form = Form::multipart(&media_type, body)?;
+        return from_form(&form, urgent)?.map_or_else(|| form.into_text().map(Message::from), Ok);
     }
-    let text = charset.decode(body);
-    if headers::lists(content_type, "text/plain") {
+    let charset = charset::of(&media_type)?;
+    let text = charset::decode(body, charset)?;
+    if media_type.essence_str() == "text/plain" {
         // A notification with the wrong type still pages.
         let value = json::parse(&text).unwrap_or_default();
         let group = alerts::group(&value, urgent);
@@ -107,27 +127,38 @@ fn extract(content_type: &str, body: &[u8], urgent: Option<&UrgentPosts>) -> Res
     if text.trim_start().starts_with('{') {
         return from_json(&text, urgent);
     }
-    match Form::urlencoded(body, charset) {
-        Some(form) => from_form(&form, urgent),
-        None if headers::lists(content_type, "application/json") => from_json(&text, urgent),
+    match from_form(&Form::urlencoded(&text, charset), urgent)? {
+        Some(message) => Ok(message),
+        None if media_type.essence_str() == "application/json" => from_json(&text, urgent),
         None => Ok(text.into()),
     }
 }
 
-fn from_form(form: &Form, urgent: Option<&UrgentPosts>) -> Result<Message, Error> {
+/// Returns `None` if no field has a message. Plain text such as `blocks=12` looks like a form too.
+fn from_form(form: &Form, urgent: Option<&UrgentPosts>) -> Result<Option<Message>, Error> {
     // Discord calls the field `payload_json`, and Uptime Kuma `data`.
-    let is_message = |json: &&str| from_json(json, urgent).is_ok_and(|message| !message.text.is_empty());
-    if let Some(payload) =
-        form.get("payload").or_else(|| form.get("payload_json").or(form.get("data")).filter(is_message))
-    {
-        return from_json(payload, urgent);
+    if let Some(payload) = form.get("payload")?.or(form.get("payload_json")?) {
+        return from_json(payload, urgent).map(Some);
     }
-    Ok(form.to_slack_message().map_or_else(|| form.to_text(), |message| slack::to_text(&message)).into())
+    let data = form.get("data").ok().flatten().and_then(|json| from_json(json, urgent).ok());
+    if let Some(message) = data.filter(|message| !message.text.is_empty()) {
+        return Ok(Some(message));
+    }
+    let mut message = Map::new();
+    if let Some(text) = form.get("text")? {
+        message.insert("text".to_owned(), text.into());
+    }
+    for name in ["blocks", "attachments"] {
+        if let Some(list) = form.get(name)?.filter(|list| list.trim_start().starts_with('[')) {
+            message.insert(name.to_owned(), json::parse(list)?);
+        }
+    }
+    Ok((!message.is_empty()).then(|| slack::to_text(&Value::Object(message)).into()))
 }
 
 /// Uses the first format that finds any text.
 fn from_json(json: &str, urgent: Option<&UrgentPosts>) -> Result<Message, Error> {
-    let value = json::parse(json).map_err(|error| Error::InvalidJson(error.to_string()))?;
+    let value = json::parse(json)?;
     let mut group = alerts::group(&value, urgent);
     let mut text = alertmanager::to_text(&value, &mut group);
     for format in [slack::to_text, generic::to_text] {
@@ -141,10 +172,6 @@ fn from_json(json: &str, urgent: Option<&UrgentPosts>) -> Result<Message, Error>
 fn with_alerts(text: String, value: &Value, group: &[Member<'_>], urgent: Option<&UrgentPosts>) -> Message {
     Message { text, alerts: alerts::for_room(value, group, urgent), is_notification: !group.is_empty() }
 }
-
-#[cfg(test)]
-#[path = "../../../../../tests/fuzz/web_check.rs"]
-mod web_check;
 
 #[cfg(test)]
 mod tests;

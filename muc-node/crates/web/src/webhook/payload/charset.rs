@@ -1,29 +1,18 @@
-//! Decodes bytes whose charset may be undeclared, or declared wrongly.
+//! Turns the bytes of a body into text.
 
-use encoding_rs::{Encoding, UTF_8, WINDOWS_1252};
+use encoding_rs::{Encoding, UTF_8};
+use mime::Mime;
 
-/// The charset that a sender has declared, if any.
-#[derive(Clone, Copy)]
-pub(super) struct Charset(Option<&'static Encoding>);
+use super::Error;
 
-impl Charset {
-    pub fn of(content_type: &str) -> Self {
-        let mut parameters = content_type.split(';').filter_map(|parameter| parameter.split_once('='));
-        let label = parameters.find(|(name, _)| name.trim().eq_ignore_ascii_case("charset"));
-        Self(label.and_then(|(_, label)| Encoding::for_label_no_replacement(label.trim_matches(['"', ' ']).as_bytes())))
-    }
+/// The declared charset, or else UTF-8.
+pub(super) fn of(media_type: &Mime) -> Result<&'static Encoding, Error> {
+    let Some(label) = media_type.get_param(mime::CHARSET) else { return Ok(UTF_8) };
+    Encoding::for_label(label.as_str().as_bytes()).ok_or_else(|| Error::UnknownCharset(label.to_string()))
+}
 
-    /// A byte order mark takes precedence, and is removed. Malformed sequences become U+FFFD.
-    pub fn decode(self, bytes: &[u8]) -> String {
-        let encoding = match self.0 {
-            Some(declared) if !declared.is_ascii_compatible() => declared,
-            // HTTP libraries declare ISO-8859-1 by default, and real text in a legacy charset is hardly ever valid UTF-8.
-            _ if std::str::from_utf8(bytes).is_ok() => UTF_8,
-            Some(declared) => declared,
-            // Without any multi-byte sequence, this is a legacy charset rather than damaged UTF-8.
-            None if bytes.utf8_chunks().all(|chunk| chunk.valid().is_ascii()) => WINDOWS_1252,
-            None => UTF_8,
-        };
-        encoding.decode(bytes).0.into_owned()
-    }
+/// A byte order mark takes precedence, and is removed. No text has a NUL, but UTF-16 that is read as UTF-8 does.
+pub(super) fn decode(bytes: &[u8], charset: &'static Encoding) -> Result<String, Error> {
+    let (text, charset, is_malformed) = charset.decode(bytes);
+    if is_malformed || text.contains('\0') { Err(Error::NotText(charset.name())) } else { Ok(text.into_owned()) }
 }

@@ -2,7 +2,11 @@ use proptest::prelude::*;
 use serde_json::{Value, json};
 use warren_node::admin::Post;
 
-use super::{Error, to_text, web_check};
+use super::{Error, to_text};
+use crate::headers;
+
+#[path = "../../../../../../tests/fuzz/web_check.rs"]
+mod web_check;
 
 const FORM: &str = "application/x-www-form-urlencoded";
 const JSON: &str = "application/json";
@@ -19,19 +23,23 @@ fn assert_lines(message: &Value, expected: &[&str]) {
 
 #[test]
 fn plain_text_is_not_mistaken_for_a_form_or_json() {
-    for body in ["1+1 = 2%", "status=ok&took=2%20s", "blocks=12", "see https://ci.example/?a=1&payload=2&text=3"] {
+    for body in
+        ["1+1 = 2%", "status=ok&took=2%20s", "blocks=12", "data=a & b", "see https://ci.example/?a=1&payload=2&text=3"]
+    {
         assert_eq!(text(FORM, body), body);
     }
     assert_eq!(text("text/plain; charset=utf-8", "{a} :x:"), "{a} :x:");
 }
 
 #[test]
-fn forms_are_decoded_whether_or_not_the_sender_encoded_them() {
+fn forms_are_decoded() {
     for (body, expected) in [
         (r#"{"text": "hi"}"#, "hi"),
         ("payload=%7B%22text%22%3A%22a+b%22%7D", "a b"),
         ("channel=ops&payload=%7B%22text%22%3A%22a%26b%22%7D&token=x&", "a&b"),
-        (r#"payload={"text": "C++ & R: https://ci.example/?a=1&b=2"}"#, "C++ & R: https://ci.example/?a=1&b=2"),
+        (r#"payload={"text": "disk 90% full"}"#, "disk 90% full"),
+        ("text=as curl -d sends it&channel=ops", "as curl -d sends it"),
+        ("payload_json=%7B%22content%22%3A%22hi%22%7D", "hi"),
         ("channel=ops&text=a+b&attachments=%5B%7B%22text%22%3A%22c%22%7D%5D", "a b\nc"),
     ] {
         assert_eq!(text(FORM, body), expected);
@@ -55,29 +63,58 @@ fn multipart_form_posts_its_message_or_else_its_fields() {
 }
 
 #[test]
-fn charset_is_taken_from_the_mark_the_header_or_the_bytes() {
-    let utf16: Vec<u8> = "\u{feff}{\"text\":\"é\"}".encode_utf16().flat_map(u16::to_le_bytes).collect();
-    assert_eq!(text(JSON, utf16), "é");
-    assert_eq!(text("", "\u{feff}{\"text\":\"é\"}"), "é");
-    assert_eq!(text(&format!("{FORM}; charset=ISO-8859-1"), "payload=%7B%22text%22%3A%22%E9%22%7D"), "é");
-    assert_eq!(text("text/plain; Charset=\"windows-1251\"", b"\xe4\xe0"), "да");
-    assert_eq!(text("text/plain; charset=ISO-8859-1", "é"), "é");
-    assert_eq!(text("", b"caf\xe9"), "café");
-    assert_eq!(text("", b"caf\xc3\xa9 \xe2\x82"), "café \u{fffd}");
+fn picture_beside_the_message_of_a_multipart_form_is_ignored() {
+    let picture = b"--b\r\nContent-Disposition: form-data; name=\"file\"\r\n\r\n\x89PNG\r\n";
+    let message = b"--b\r\nContent-Disposition: form-data; name=\"payload_json\"\r\n\r\n{\"content\":\"hi\"}\r\n";
+    let post = |parts: &[&[u8]]| to_text("multipart/form-data; boundary=b", &parts.concat());
+    assert_eq!(post(&[picture, message, b"--b--\r\n"]).unwrap(), "hi");
+    assert_eq!(post(&[picture, b"--b--\r\n"]), Err(Error::NotText("UTF-8")));
 }
 
 #[test]
-fn bad_characters_do_not_lose_the_message() {
+fn saved_file_gives_the_same_text_with_a_byte_order_mark_or_a_declared_charset() {
+    for body in ["é\r\n1\r\n", "{\r\n\t\"text\": \"é\\n1\"\r\n}\r\n", "text=é%0A1\r\n", "text=%C3%A9%0A1"] {
+        let marked = format!("\u{feff}{body}");
+        let little: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+        let big: Vec<u8> = marked.encode_utf16().flat_map(u16::to_be_bytes).collect();
+        for bytes in [body.as_bytes(), marked.as_bytes(), &little, &big] {
+            assert_eq!(text(FORM, bytes), "é\n1", "{bytes:?}");
+        }
+        assert_eq!(text(&format!("{FORM}; charset=utf-16le"), &little[2..]), "é\n1");
+    }
+    assert_eq!(text(&format!("{FORM}; charset=ISO-8859-1"), b"text=%E9\xe9"), "éé");
+    assert_eq!(text("Text/Plain;Charset=\"windows-1251\"", b"\xe4\xe0"), "да");
+}
+
+#[test]
+fn control_characters_do_not_lose_the_message() {
     assert_eq!(text(FORM, "\x1b[1;31mfailed\x1b[0m\r\n1\r2\x07\n"), "failed\n1\n2\u{fffd}");
-    let body = "{\"text\": \"a\n\tb, ] \\\" it\\'s C:\\dir \\ud83d \\ud83d\\ude80 \\u00e9 \\user\",\n}";
-    assert_eq!(text(JSON, body), "a\n\tb, ] \" it's C:\\dir \u{fffd} 🚀 é \\user");
 }
 
 #[test]
-fn body_without_text_is_refused() {
-    assert!(matches!(to_text(JSON, b"hi"), Err(Error::InvalidJson(_))));
-    assert_eq!(to_text(JSON, br#"{"id": 7, "alerts": [], "priority": {"priority": "urgent"}}"#), Err(Error::Empty));
-    assert_eq!(to_text("", &[0; 100]), Err(Error::NotText));
+fn malformed_body_is_refused_with_the_cause() {
+    let cases: [(&str, &[u8], &str); 16] = [
+        (FORM, b"caf\xe9", "not text in UTF-8"),
+        (FORM, b"text=caf%E9", "not text in UTF-8"),
+        (FORM, b"cut off \xe2\x82", "not text in UTF-8"),
+        (FORM, b"h\0i\0", "not text in UTF-8"),
+        ("text/plain; charset=cp437", b"hi", "charset cp437 is unknown"),
+        ("json", b"hi", "Content-Type is invalid"),
+        (JSON, b"hi", "JSON is invalid"),
+        (JSON, b"{\"text\": \"two\nlines\"}", "control character"),
+        (JSON, br#"{"text": "C:\dir"}"#, "invalid escape at line 1 column 14"),
+        (JSON, br#"{"text": "hi",}"#, "trailing comma"),
+        (FORM, b"text=hi&blocks=[{", "JSON is invalid"),
+        (FORM, br#"payload={"text":"C++"}"#, "--data-urlencode"),
+        (FORM, b"text=1 + 1", "--data-urlencode"),
+        (FORM, b"text=R&D", "--data-urlencode"),
+        (FORM, br#"payload={"text": "https://ci.example/?a=1&b=2"}"#, "JSON is invalid"),
+        (JSON, br#"{"id": 7, "alerts": [], "priority": {"priority": "urgent"}}"#, "the message is empty"),
+    ];
+    for (content_type, body, cause) in cases {
+        let error = to_text(content_type, body).unwrap_err().to_string();
+        assert!(error.contains(cause), "{}: {error}", body.escape_ascii());
+    }
 }
 
 #[test]

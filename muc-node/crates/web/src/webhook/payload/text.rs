@@ -4,9 +4,6 @@ use warren_node::admin::Post;
 
 use super::Error;
 
-/// A text with more unprintable characters is binary data, if they are also more than a quarter of it.
-const TOLERATED_UNPRINTABLE_CHARS: usize = 16;
-
 /// Joins the parts that are not blank.
 pub(super) fn join(parts: impl IntoIterator<Item = String>, separator: &str) -> String {
     parts.into_iter().filter(|part| !part.trim().is_empty()).collect::<Vec<_>>().join(separator)
@@ -30,13 +27,10 @@ pub(super) fn link(label: &str, url: &str) -> String {
 /// Removes terminal colours, and replaces other control characters.
 pub(super) fn finish(text: &str) -> Result<String, Error> {
     let text: String = strip_ansi(text).replace("\r\n", "\n").trim().chars().map(printable).collect();
-    let length = text.chars().count();
-    let unprintable = text.matches(char::REPLACEMENT_CHARACTER).count();
-    match length {
+    match text.chars().count() {
         0 => Err(Error::Empty),
-        _ if unprintable > TOLERATED_UNPRINTABLE_CHARS.max(length / 4) => Err(Error::NotText),
         1..=Post::MAX_TEXT_CHARS => Ok(text),
-        _ => Err(Error::TooLong(length)),
+        length => Err(Error::TooLong(length)),
     }
 }
 
