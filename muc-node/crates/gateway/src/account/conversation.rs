@@ -36,7 +36,7 @@ impl Membership {
         format!("{with}\n{}\n{}\n{}", self.is_listed, self.used_at.0, self.name).into_bytes()
     }
 
-    /// Ignores the lines that a later release may add.
+    /// Returns `None` for a malformed payload.
     pub fn decode(payload: &[u8]) -> Option<Self> {
         let mut lines = std::str::from_utf8(payload).ok()?.split('\n');
         Some(Self {

@@ -82,7 +82,7 @@ impl Collection {
         }
     }
 
-    /// Returns `None` for a collection that a later release has added.
+    /// Returns `None` for an unknown name.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|collection| collection.name() == name)
     }

@@ -57,18 +57,6 @@ impl Node {
         ACCESS_MODELS.into_iter().find(|model| model.as_bytes() == stored).unwrap_or("presence")
     }
 
-    fn has_access_model(self, data: &AccountData, model: &str) -> bool {
-        match self {
-            // Earlier releases did not store which model hides the node.
-            Self::Profile(collection)
-                if data.get(Collection::Hidden, collection.name()).is_some_and(<[u8]>::is_empty) =>
-            {
-                model != OPEN
-            }
-            _ => self.access_model(data) == model,
-        }
-    }
-
     fn item_ids(self, data: &AccountData) -> Vec<String> {
         match self {
             Self::Bookmarks => bookmarks::list(data).keys().map(ToString::to_string).collect(),
@@ -182,7 +170,7 @@ fn publish(edit: &mut Edit<'_>, request: &ChildRef<'_>, options: Option<ChildRef
     if let Some(model) = options.as_ref().and_then(requested_access_model) {
         if !node.exists(edit.data()) {
             set_access_model(edit, node, &model)?;
-        } else if !node.has_access_model(edit.data(), &model) {
+        } else if node.access_model(edit.data()) != model {
             let text = format!("the node has the access model '{}'", node.access_model(edit.data()));
             let refusal = Refusal::new(ErrorType::Cancel, Condition::Conflict, text);
             return Err(refusal.with_detail(El::ns("precondition-not-met", PUBSUB_ERRORS)));
