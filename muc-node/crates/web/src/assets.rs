@@ -51,8 +51,6 @@ pub(super) async fn builtin(
         "account.js" => ("text/javascript; charset=utf-8", include_bytes!("static/account.js")),
         "admin.css" => ("text/css; charset=utf-8", include_bytes!("static/admin.css")),
         "admin.js" => ("text/javascript; charset=utf-8", include_bytes!("static/admin.js")),
-        "chat.css" => ("text/css; charset=utf-8", include_bytes!("static/chat.css")),
-        "chat.js" => ("text/javascript; charset=utf-8", include_bytes!("static/chat.js")),
         "icon.svg" => ("image/svg+xml", include_bytes!("static/icon.svg")),
         "icon-192.png" => ("image/png", include_bytes!("static/icon-192.png")),
         "login.js" => ("text/javascript; charset=utf-8", include_bytes!("static/login.js")),
@@ -68,11 +66,10 @@ pub(super) async fn builtin(
         (VARY, "accept-encoding"),
         (CONTENT_SECURITY_POLICY, RESOURCE_POLICY),
     ];
-    let cached = request.get(IF_NONE_MATCH).and_then(|value| value.to_str().ok());
-    if cached.is_some_and(|tags| headers::lists(tags, &etag)) {
+    if headers::lists(headers::text(&request, IF_NONE_MATCH), &etag) {
         return Ok((StatusCode::NOT_MODIFIED, headers).into_response());
     }
-    let encodings = request.get(ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
+    let encodings = headers::text(&request, ACCEPT_ENCODING);
     let mut compressed = Vec::new();
     if encodings.split(',').any(|encoding| encoding.trim() == "gzip")
         && GzEncoder::new(body, Compression::default()).read_to_end(&mut compressed).is_ok()
@@ -84,14 +81,6 @@ pub(super) async fn builtin(
 
 pub(super) async fn web_client(Extension(site): CurrentSite, request: Request) -> Result<Response, Refusal> {
     site.services().web_client.serve(request).await
-}
-
-/// The program in the directory of the web client.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum ClientKind {
-    Warren,
-    /// Deprecated. The node supplies its page, `chat.js` and `chat.css`.
-    Converse,
 }
 
 /// The installed web client.
@@ -113,17 +102,10 @@ impl WebClient {
         Self { directories }
     }
 
-    /// The directory is looked up again each time, so that the client can be installed while the node runs.
-    fn directory(&self) -> Option<(&PathBuf, ClientKind)> {
-        // A directory of Converse.js can have an `index.html` too.
-        let markers = [("converse.min.js", ClientKind::Converse), ("index.html", ClientKind::Warren)];
-        self.directories.iter().find_map(|directory| {
-            markers.into_iter().find(|(file, _)| directory.join(file).is_file()).map(|(_, kind)| (directory, kind))
-        })
-    }
-
-    pub(super) fn kind(&self) -> Option<ClientKind> {
-        self.directory().map(|(_, kind)| kind)
+    /// The directory is looked up again each time, so that the client can be installed while the node runs. The
+    /// service worker identifies it, because any other web application has an `index.html` too.
+    fn directory(&self) -> Option<&PathBuf> {
+        self.directories.iter().find(|directory| directory.join("sw.js").is_file())
     }
 
     /// Whether one of the directories has the web client.
@@ -133,12 +115,9 @@ impl WebClient {
 
     /// The request's path is relative to the directory. Hidden files are not served.
     pub(super) async fn serve(&self, mut request: Request) -> Result<Response, Refusal> {
-        let (directory, kind) = self.directory().ok_or_else(Refusal::not_found)?;
+        let directory = self.directory().ok_or_else(Refusal::not_found)?;
         if request.uri().path().contains("/.") || request.uri().path().contains('%') {
             return Err(Refusal::not_found());
-        }
-        if kind == ClientKind::Converse {
-            return Ok(([(CACHE_CONTROL, REVALIDATE)], read_file(directory, request).await?).into_response());
         }
         let is_asset = request.uri().path().starts_with("/assets/");
         let (caching, policy) = if is_asset { (IMMUTABLE, RESOURCE_POLICY) } else { (REVALIDATE, CLIENT_POLICY) };
@@ -148,16 +127,12 @@ impl WebClient {
         request.headers_mut().remove(IF_NONE_MATCH);
         request.headers_mut().remove(IF_MODIFIED_SINCE);
         let headers = [(CACHE_CONTROL, caching), (VARY, "accept-encoding"), (CONTENT_SECURITY_POLICY, policy)];
-        Ok((headers, scope, read_file(directory, request).await?).into_response())
-    }
-}
-
-async fn read_file(directory: &Path, request: Request) -> Result<Response, Refusal> {
-    let mut files =
-        ServeDir::new(directory).precompressed_br().precompressed_gzip().append_index_html_on_directories(false);
-    match files.try_call(request).await {
-        Ok(response) if response.status() != StatusCode::NOT_FOUND => Ok(response.into_response()),
-        _ => Err(Refusal::not_found()),
+        let mut files =
+            ServeDir::new(directory).precompressed_br().precompressed_gzip().append_index_html_on_directories(false);
+        match files.try_call(request).await {
+            Ok(file) if file.status() != StatusCode::NOT_FOUND => Ok((headers, scope, file).into_response()),
+            _ => Err(Refusal::not_found()),
+        }
     }
 }
 
@@ -173,21 +148,19 @@ mod tests {
         let directory = root.path().join("client");
         std::fs::create_dir_all(directory.join("images")).unwrap();
         let client = WebClient::new(Some(&directory));
+        std::fs::write(directory.join("index.html"), "another application").unwrap();
         assert!(!client.is_installed());
-        for name in ["converse.min.js", "converse.min.js.gz", ".hidden", "../secret"] {
+        for name in ["sw.js", "sw.js.gz", ".hidden", "../secret"] {
             std::fs::write(directory.join(name), name).unwrap();
         }
 
         let absolute = format!("/{}/secret", root.path().display());
         let refused = ["/../secret", &absolute, "/%2e%2e/secret", "/.hidden", "/%2ehidden", "/images", "/absent"];
-        for path in refused.into_iter().chain(["/converse.min.js/x", &format!("/{}", "x".repeat(300))]) {
+        for path in refused.into_iter().chain(["/sw.js/x", &format!("/{}", "x".repeat(300))]) {
             let response = client.serve(Request::get(path).body(Body::empty()).unwrap()).await;
             assert_eq!(response.unwrap_err().status, StatusCode::NOT_FOUND, "{path}");
         }
-        let script = || Request::get("/converse.min.js").header(ACCEPT_ENCODING, "gzip");
-        let response = client.serve(script().body(Body::empty()).unwrap()).await.unwrap();
-        assert_eq!(response.headers()[CONTENT_ENCODING], "gzip");
-        let again = script().header(IF_NONE_MATCH, &response.headers()[ETAG]).body(Body::empty()).unwrap();
-        assert_eq!(client.serve(again).await.unwrap().status(), StatusCode::NOT_MODIFIED);
+        let script = Request::get("/sw.js").header(ACCEPT_ENCODING, "gzip").body(Body::empty()).unwrap();
+        assert_eq!(client.serve(script).await.unwrap().headers()[CONTENT_ENCODING], "gzip");
     }
 }

@@ -1,8 +1,6 @@
 //! The page of the web client, and the credentials with which its script logs in to XMPP.
 
-use askama::Template;
 use axum::extract::Request;
-use axum::http::header::CONTENT_SECURITY_POLICY;
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
@@ -10,23 +8,11 @@ use serde_json::{Value, json};
 use warren_accounts::{AccountKind, derive_nick};
 use warren_model::ServiceConfig;
 
-use crate::assets::{ClientKind, HOW_TO_INSTALL};
-use crate::response::{Refusal, redirect, render, with_cookie};
+use crate::assets::HOW_TO_INSTALL;
+use crate::response::{Refusal, redirect, with_cookie};
 use crate::session::{self, Session};
 use crate::site::CurrentSite;
 use crate::subscriptions;
-
-/// Converse.js sets `style` attributes, and shows avatars from `data:` and `blob:` URLs. Scripts and connections are
-/// limited to this service.
-const CONVERSE_POLICY: &str = "default-src 'none'; script-src 'self'; connect-src 'self'; \
-     style-src 'self' 'unsafe-inline'; img-src 'self' data: blob:; font-src 'self'; media-src 'self'; \
-     form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
-
-#[derive(Template)]
-#[template(path = "chat.html")]
-struct ConversePage<'a> {
-    domain: &'a str,
-}
 
 pub(super) async fn page(
     Extension(site): CurrentSite,
@@ -37,20 +23,12 @@ pub(super) async fn page(
         return Ok(redirect("/"));
     }
     let client = &site.services().web_client;
-    match client.kind() {
-        Some(ClientKind::Warren) => {
-            *request.uri_mut() = Uri::from_static("/index.html");
-            client.serve(request).await
-        }
-        Some(ClientKind::Converse) => {
-            let page = render(&ConversePage { domain: &site.clients().domain });
-            Ok(([(CONTENT_SECURITY_POLICY, CONVERSE_POLICY)], page).into_response())
-        }
-        None => {
-            let message = format!("the web client is not installed on this node: {HOW_TO_INSTALL}");
-            Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message))
-        }
+    if !client.is_installed() {
+        let message = format!("the web client is not installed on this node: {HOW_TO_INSTALL}");
+        return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message));
     }
+    *request.uri_mut() = Uri::from_static("/index.html");
+    client.serve(request).await
 }
 
 /// Also renews the session. The same-origin policy keeps other websites from reading the response.

@@ -245,15 +245,8 @@ struct Listeners {
 
 impl Listeners {
     fn open(addresses: &[(Scheme, Option<SocketAddr>)], site: Website) -> Self {
-        if site.public_url().is_ok() {
-            match site.services().web_client.kind() {
-                None => tracing::warn!("the web client is not installed: {HOW_TO_INSTALL}"),
-                Some(assets::ClientKind::Converse) => tracing::warn!(
-                    "Converse.js as the web client is deprecated: omit --web-client to use the one that is installed \
-                     with the program, or {HOW_TO_INSTALL}"
-                ),
-                Some(assets::ClientKind::Warren) => {}
-            }
+        if site.public_url().is_ok() && !site.services().web_client.is_installed() {
+            tracing::warn!("the web client is not installed: {HOW_TO_INSTALL}");
         }
         let (sites, receiver) = watch::channel(Arc::new(site));
         let mut tasks = JoinSet::new();

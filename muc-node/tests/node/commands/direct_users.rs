@@ -94,7 +94,7 @@ async fn status_reports_a_missing_web_client_until_it_is_installed() -> Result<(
     config.args.push(format!("--web-client={}", web_client.path().display()).into());
     let node = config.start().await?;
     await_status(&node, "WebClientMissing").await;
-    std::fs::write(web_client.path().join("index.html"), "")?;
+    std::fs::write(web_client.path().join("sw.js"), "")?;
     let status = command(&node, "status -o json").await;
     assert!(status.code == 0 && !status.out.contains("WebClientMissing"), "{}{}", status.out, status.err);
     Ok(())

@@ -91,7 +91,7 @@ impl Company {
             // Restores the default, which the fixture shortens.
             site.flags.push("--reconnect-max=15s".to_owned());
             // Without a web client, the status has a warning.
-            std::fs::write(site.path("index.html"), "").unwrap();
+            std::fs::write(site.path("sw.js"), "").unwrap();
             site.flags.push(format!("--web-client={}", site.dir.path().display()));
             certify(site, &ca);
             site.write("ca.yaml", &secret);

@@ -72,17 +72,13 @@ async fn other_websites_can_neither_connect_nor_submit_forms() {
 
 #[tokio::test]
 async fn static_files_and_errors_have_the_security_headers() {
-    let client = tempfile::tempdir().unwrap();
-    std::fs::write(client.path().join("converse.min.js"), "the client").unwrap();
-    let flag = format!("--web-client={}", client.path().display());
-    let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &[&flag]).await;
-    for path in ["GET /client/converse.min.js", "GET /static/chat.js"] {
-        let file = http(site.addr, path, &[], "").await;
-        assert!(file.header("content-type").starts_with("text/javascript"), "{file:?}");
-        assert_eq!([file.header("cache-control"), file.header("x-content-type-options")], ["no-cache", "nosniff"]);
-        assert_eq!(http(site.addr, path, &[("If-None-Match", file.header("etag"))], "").await.status, 304);
-        assert_eq!(http(site.addr, path, &[("Host", "rebound.example")], "").await.status, 421);
-    }
+    let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &[]).await;
+    let path = "GET /static/login.js";
+    let file = http(site.addr, path, &[], "").await;
+    assert!(file.header("content-type").starts_with("text/javascript"), "{file:?}");
+    assert_eq!([file.header("cache-control"), file.header("x-content-type-options")], ["no-cache", "nosniff"]);
+    assert_eq!(http(site.addr, path, &[("If-None-Match", file.header("etag"))], "").await.status, 304);
+    assert_eq!(http(site.addr, path, &[("Host", "rebound.example")], "").await.status, 421);
     for path in ["GET /absent", "GET /logout", "GET /client/absent", "GET /static/absent", "POST /hooks/ops"] {
         let missing = http(site.addr, path, &[], "").await;
         assert_eq!((missing.status, missing.header("cache-control")), (404, "no-store"), "{path}");
@@ -115,19 +111,8 @@ async fn web_client_is_compressed_and_only_its_hashed_files_are_immutable() {
         assert!(script.header("cache-control").ends_with("immutable"));
     }
     assert_eq!(site.get("/client/assets/b.js", "").await.header("cache-control"), "no-store");
-    assert!(!site.node().log().contains("deprecated"));
-}
-
-#[tokio::test]
-async fn converse_directory_is_served_with_a_deprecation_warning() {
-    let client = tempfile::tempdir().unwrap();
-    for name in ["converse.min.js", "index.html"] {
-        std::fs::write(client.path().join(name), "").unwrap();
-    }
-    let flag = format!("--web-client={}", client.path().display());
-    let site = WebSite::start("publicUrl: 'http://localhost:PORT'", &[&flag]).await;
-    assert!(site.get("/chat", &site.log_in().await).await.body.contains("/client/converse.min.js"));
-    site.node().wait_for_log("Converse.js as the web client is deprecated").await;
+    assert_eq!(worker.header("x-content-type-options"), "nosniff");
+    assert_eq!(http(site.addr, "GET /client/sw.js", &[("Host", "rebound.example")], "").await.status, 421);
 }
 
 #[tokio::test]

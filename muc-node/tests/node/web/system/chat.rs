@@ -1,4 +1,4 @@
-//! The web client in Chromium, and the deprecated page for Converse.js.
+//! The web client in Chromium.
 
 use std::fs;
 use std::path::Path;
@@ -9,7 +9,6 @@ use warren_testkit::peers::Port;
 use warren_testkit::real::ntfy::Ntfy;
 
 use super::harness::{SCREENSHOTS, Script};
-use crate::web::dev::Dev;
 
 /// Defines a test for each story. A module is a file in `tests/browser/chat`, and a test's name is a phrase of the title.
 macro_rules! stories {
@@ -175,13 +174,4 @@ fn every_story_has_a_test() {
         let stories = fs::read_to_string(&path).unwrap().matches("\ntest(").count();
         assert_eq!(tests, stories, "list each story of {} in `stories!`", path.display());
     }
-}
-
-#[tokio::test]
-async fn guest_talks_through_a_converse_directory() {
-    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/browser/node_modules/converse.js/dist");
-    let dev = Dev::start(&["--web-client", directory]).await;
-    let options = json!({ "url": format!("http://localhost:{}", dev.sites[0].port()), "screenshots": SCREENSHOTS });
-    assert!(Script::start("converse-page.mjs", &options).succeeded().await);
-    dev.stop().await;
 }
