@@ -334,8 +334,8 @@ impl Access {
 
     /// Records that a site has taken part in the room since the position `after`, according to the room's own data.
     ///
-    /// That starts a visitor's period. It also extends a site's first period, which the room has started too late if an
-    /// earlier release or another route has served the site. It never reaches back into a time between two periods.
+    /// That starts a visitor's period. It also extends a site's first period, which the room has started too late if
+    /// another route has served the site. It never reaches back into a time between two periods.
     pub fn record_join(&mut self, site: &str, role: Role, after: Seq) {
         let Some(period) = self.current.get_mut(site) else { return };
         let after = if self.ended.contains_key(site) { after.max(period.shared_after(role)) } else { after };

@@ -1,6 +1,4 @@
 //! Stores small pieces of federation state as records. A record's key is a kind and an address, and its value is CBOR.
-//!
-//! Releases that predate the records neither read nor change them.
 
 use jid::BareJid;
 use serde::Serialize;
@@ -21,7 +19,7 @@ pub trait Record: Serialize + DeserializeOwned {
     /// The prefix of the keys. It must never change.
     const KIND: &str;
 
-    /// Decodes the records of this kind. A record that a later release wrote in another format is skipped.
+    /// Decodes the records of this kind. A record in another format is skipped.
     fn restore(rows: &[RecordRow]) -> impl Iterator<Item = (BareJid, Self)> {
         rows.iter().filter_map(|row| {
             let address = row.key.strip_prefix(Self::KIND)?.strip_prefix(' ')?;

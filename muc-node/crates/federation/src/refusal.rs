@@ -11,8 +11,6 @@ pub enum Refusal {
     Expired,
     /// The message belongs to an earlier room at this address, which was destroyed.
     Destroyed,
-    /// The message may be from before its room was shared with all sites.
-    Unshared,
     /// Its author was erased.
     Erased,
     /// Its retraction or moderation has arrived first, or it corrects a removed message.
@@ -38,7 +36,6 @@ impl Refusal {
             Self::Malformed => "malformed",
             Self::Expired => "expired",
             Self::Destroyed => "destroyed",
-            Self::Unshared => "unshared",
             Self::Erased => "erased",
             Self::Removed => "removed",
             Self::Declined => "declined",
@@ -57,7 +54,6 @@ impl fmt::Display for Refusal {
             Self::Malformed => "it is malformed, or exceeds this site's maxStanzaBytes",
             Self::Expired => "it is older than what this site's retention has kept",
             Self::Destroyed => "it belongs to a destroyed room; only `recover --trust` with that site takes it",
-            Self::Unshared => "it may predate the room's sharing; upgrade that site, or use `recover --release`",
             Self::Erased => "its author was erased",
             Self::Removed => "it was retracted or moderated",
             Self::Declined => "the recipient does not accept it",

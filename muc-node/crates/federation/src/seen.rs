@@ -96,9 +96,8 @@ impl SeenMessages {
 
     /// Looks up an id in both its short form and its long form, which appends a hash of the issuing room's address.
     ///
-    /// One message can arrive under both forms, because Warren release 83d0614 sent the short form and release 18bf57b
-    /// sends the long one. The two forms match only if the same room issued them, so a peer cannot claim another room's
-    /// id.
+    /// A stored message may have either form. The two match only if the same room issued them, so a peer cannot claim
+    /// another room's id.
     pub fn find<'b>(&self, id: &str, issuers: impl IntoIterator<Item = &'b BareJid>) -> Option<(&str, &Entry)> {
         let get = |id: &str| self.ids.get_key_value(id).map(|(stored, entry)| (&**stored, entry));
         get(id)

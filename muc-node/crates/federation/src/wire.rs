@@ -278,20 +278,6 @@ pub fn diff_element(diff: &OccupantDiff) -> El {
     El::ns("changed", ns::WARREN_FMUC).attr("since", format!("{:016x}", diff.checksum)).text(&fingerprints.join(" "))
 }
 
-/// Builds a `<seen/>` element that repeats `h` in the long id format, which appends a hash of the peer's address. `h`
-/// is the last id received from `peer`. Returns `None` unless `h` is in the short format, which the old Warren release
-/// 83d0614 issued.
-///
-/// This room's join must carry both formats, because the peer may have been upgraded since it issued `h`. Release
-/// 83d0614 needs the short format, and release 18bf57b decodes only the long one. A peer that cannot decode the id
-/// sends only its recent history instead of all missed messages.
-pub fn long_position_element(h: &str, peer: &BareJid) -> Option<El> {
-    // A log entry such as a nickname change is sent as two stanzas. The id of the first one ends in a dash.
-    let (id, dash) = h.split_at(h.trim_end_matches('-').len());
-    let id = [&crate::ids::long_form(id, peer)?, dash].concat();
-    Some(El::ns("seen", ns::WARREN_FMUC).attr("by", peer.as_str()).attr("id", id))
-}
-
 /// Builds an `<fmuc/>` element for a stanza about `user`.
 pub fn user_element(user: &Jid) -> El {
     El::ns("fmuc", ns::FMUC).attr("from", user.as_str())

@@ -121,6 +121,7 @@ fn state_legacy_defaults(manifests: &str) -> String {
     manifests
         .replace("  homeDomains:", "  archive: {enabled: false}\n  roomCreation: Nobody\n  homeDomains:")
         .replace("  vouch:", "  remoteModeration: Ignore\n  vouch:")
+        .replace("sync: WhenOccupied, ", "")
         .replace("federation: {", "federation: {remoteMembers: TrustPeer, ")
 }
 

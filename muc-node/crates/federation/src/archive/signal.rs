@@ -39,8 +39,8 @@ pub(super) const MAX_PARTS: usize = 8;
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Signal {
     Request(u64, Request),
-    /// Has the number of the request, and the time on the source's clock, which release 0.3.0 needs.
-    Response(u64, UnixMs, Response),
+    /// Has the number of the request.
+    Response(u64, Response),
     /// The sender has recovered entries in this range.
     Changed(Version, Range),
     Noted(Version),
@@ -62,7 +62,7 @@ pub enum Request {
         /// The source should no longer wait for the peering.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         no_wait: bool,
-        /// Covers only the messages that the source has logged since it supports the audit.
+        /// Covers only the messages that the source has logged since the start of its audit.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         audit: bool,
         /// The sender's retention keeps only this many messages, so the source leaves out its older ones.

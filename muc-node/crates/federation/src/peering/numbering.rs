@@ -29,7 +29,7 @@ impl JoinStamp {
 pub struct Numbering {
     /// The number of the latest join that this room has sent to the peer, or has accepted from it.
     latest: Option<u64>,
-    /// Whether the peer's latest join or response had a number.
+    /// Whether the peer has joined or responded with a number. Other software never does.
     is_mutual: bool,
     /// The response to an earlier join is arriving, and the one to the latest join waits behind it.
     is_behind_outdated: bool,
@@ -115,10 +115,7 @@ impl<S: Default> Peering<S> {
         if self.row.direction != Direction::Uplink {
             return Response::Ignore;
         }
-        self.numbering.is_mutual = number.is_some();
-        if number.is_none() {
-            return self.guess_response();
-        }
+        self.numbering.is_mutual = true;
         match self.row.state {
             PeeringState::Joining if self.numbering.is_other_sync(number) => {
                 // The stanzas that follow must not be taken for the response of a peer without Warren's extensions.

@@ -77,22 +77,14 @@ impl<S: Default> Peering<S> {
     ///   room accepted, the peer is starting over.
     /// - `h` is the last id that the peer received from this room.
     /// - `position` is the position of `h` in this room's log, or `None` if `h` is invalid.
-    ///
-    /// Returns false if the peer starts over while its response to an earlier join is still incomplete.
     pub fn on_resumed(
         &mut self,
         (session, p): (Option<RoomInstance>, Option<&str>),
         (h, position): (Option<Box<str>>, Option<Seq>),
         stale: BTreeSet<Nick>,
         now: Now,
-    ) -> bool {
-        let continues = p == self.row.rx_last.as_deref();
-        // A peer that does not number its syncs can respond to two joins. If the first response is still
-        // incomplete, accept the second only if it continues from the last id that this room accepted.
-        if self.row.state == PeeringState::Syncing && !continues {
-            return false;
-        }
-        if !continues {
+    ) {
+        if p != self.row.rx_last.as_deref() {
             // The peer room was recreated, or it does not recognise the position sent in the join.
             self.row.rx_last = None;
         }
@@ -103,14 +95,12 @@ impl<S: Default> Peering<S> {
         self.send.resync_after = position.unwrap_or(self.row.tx_acked);
         self.send.skip_before = None;
         self.begin_sync(self.row.rx_last.is_some(), stale, now);
-        true
     }
 
     /// Downstream side: starts receiving the peer's response to a join. The response lists the peer's occupants and the
     /// missed messages, and ends with the subject.
     pub fn begin_sync(&mut self, is_resync: bool, stale: BTreeSet<Nick>, now: Now) {
         self.roster.is_resync = is_resync;
-        self.end_surplus_response();
         self.roster.stale = stale;
         self.roster.sketch_received = None;
         self.health.recheck_refused_users(now.mono);
@@ -223,6 +213,6 @@ impl<S: Default> Peering<S> {
 
     /// Whether acknowledgements must pass this room's queued stanzas, so that the peer's catch-up does not stall.
     pub fn acks_overtake(&self) -> bool {
-        self.receive.has_priority_acks && self.send.unacked.len() >= MIN_QUEUED_STANZAS && !self.may_have_queued_join()
+        self.receive.has_priority_acks && self.send.unacked.len() >= MIN_QUEUED_STANZAS
     }
 }

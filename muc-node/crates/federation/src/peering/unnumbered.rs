@@ -1,11 +1,10 @@
-//! Guesses which join a response answers, for peers that do not [number](super::numbering) their syncs: Warren 0.2.0 and
-//! earlier, Openfire and other XEP-0289 software.
+//! Guesses which join a response answers, for peers that do not [number](super::numbering) their syncs: Openfire and
+//! other XEP-0289 software.
 
-use warren_model::{Direction, PeeringState};
+use warren_model::PeeringState;
 
 use super::Peering;
 use super::event::PeeringContext;
-use super::numbering::Response;
 use crate::has_elapsed;
 
 /// The downstream side's record of its joins.
@@ -15,8 +14,6 @@ pub(super) struct Guesses {
     joins_sent: u32,
     /// Whether the latest join repeated an unanswered one.
     join_was_repeated: bool,
-    /// A further response to a join has started after the sync, and has not ended.
-    in_surplus_response: bool,
 }
 
 impl Guesses {
@@ -39,37 +36,6 @@ impl<S: Default> Peering<S> {
     /// Whether this room has sent several joins, and cannot tell which of them a response answers.
     pub fn has_ambiguous_joins(&self) -> bool {
         !self.numbering.is_numbered() && self.guesses.joins_sent > 1
-    }
-
-    /// Decides on a `<resumed/>` without a number.
-    pub(super) fn guess_response(&mut self) -> Response {
-        if self.roster.awaits_backlog() {
-            // The peer has abandoned its first response, which would have reported the leaves since its occupant list.
-            Response::Rejoin
-        } else if matches!(self.row.state, PeeringState::Joining | PeeringState::Syncing) {
-            Response::Accept
-        } else {
-            self.guesses.in_surplus_response = true;
-            Response::Ignore
-        }
-    }
-
-    pub fn end_surplus_response(&mut self) {
-        self.guesses.in_surplus_response = false;
-    }
-
-    /// Whether an unsequenced presence may be older than the last sync.
-    pub fn is_in_surplus_response(&self) -> bool {
-        self.guesses.in_surplus_response && self.row.direction == Direction::Uplink
-    }
-
-    /// Whether a repeated join may still be queued, so that an acknowledgement must not pass it. An earlier release
-    /// distrusts a join whose position precedes an acknowledgement.
-    pub(super) fn may_have_queued_join(&self) -> bool {
-        !self.numbering.is_numbered()
-            && self.row.direction == Direction::Uplink
-            && self.guesses.join_was_repeated
-            && self.send.acked_at <= self.state_entered_at
     }
 
     /// Whether a `<left/>` from Openfire only separates its responses to two joins. This room's users leave before it

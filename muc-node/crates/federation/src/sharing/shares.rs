@@ -95,8 +95,7 @@ impl Source {
     }
 }
 
-/// The access that offers have granted. It is a record instead of a part of the configuration, where an earlier release
-/// would drop it when it rewrites the row.
+/// The access that offers have granted.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Shares {
     pub source: Option<Source>,

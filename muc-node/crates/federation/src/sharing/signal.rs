@@ -27,8 +27,6 @@ pub enum Signal {
     Withdraw(Box<Header>, Withdrawal),
     /// The copy has this version.
     Accepted {
-        /// False if the sender applies offers in the order of their arrival.
-        has_versions: bool,
         /// The sender has applied the offer. A declared room at a copy's address only acknowledges it.
         is_applied: bool,
     },
@@ -59,7 +57,7 @@ impl Signal {
             "withdraw" => withdraw(Withdrawal::Unshared),
             "move" => Self::Move(Part::read(child)?.into()),
             "detach" => withdraw(Withdrawal::Detach),
-            "accepted" => Self::Accepted { has_versions: flag("versions"), is_applied: flag("applied") },
+            "accepted" => Self::Accepted { is_applied: flag("applied") },
             "newer" => Self::Newer(Objection::read(child)),
             "describe" => Self::Describe(Header::read(child).into()),
             "state" => Self::State(Part::read(child)?.into()),
@@ -79,15 +77,15 @@ pub fn element(name: &str) -> El {
 }
 
 pub fn accepted() -> El {
-    element("accepted").attr("versions", "true")
+    element("accepted")
 }
 
-/// The id of an offer or withdrawal. Release 0.2.0 stores and repeats any id, so the version also survives there.
+/// The id of an offer or withdrawal.
 pub fn id_of(version: Version) -> String {
     format!("v{version}")
 }
 
-/// Returns `None` for an id from release 0.2.0, which is a digest.
+/// The inverse of [`id_of`].
 pub fn version_of(id: &str) -> Option<Version> {
     id.strip_prefix('v')?.parse().ok()
 }
@@ -195,7 +193,6 @@ impl Withdrawal {
             Self::Unshared => element("withdraw"),
             Self::NoMember => element("withdraw").attr("members-only", "true"),
             Self::Destroyed => element("withdraw").attr("destroyed", "true"),
-            // Release 0.2.0 ignores this element, and would delete its copy after any `<withdraw/>`.
             Self::Detach => element("detach"),
         }
     }

@@ -84,7 +84,7 @@ impl Announcement {
         }
     }
 
-    /// Builds the element, with a version if the peer has negotiated them.
+    /// Builds the element. It has no version as a part of the response to a join.
     pub fn to_element(&self, version: Option<Version>) -> El {
         let element = El::ns(self.topic().name(), ns::WARREN_FMUC).attr_opt("v", version.map(|it| it.to_string()));
         let list = |rooms: &[BareJid]| rooms.iter().map(|room| room.as_str()).collect::<Vec<_>>().join(" ");

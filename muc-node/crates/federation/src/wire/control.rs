@@ -44,8 +44,7 @@ pub enum Control {
     Clock(ClockSignal),
     /// The sender has received the private message with this number.
     Receipt(u64),
-    /// The version is missing if the sender has not negotiated versions.
-    Announcement(Announcement, Option<Version>),
+    Announcement(Announcement, Version),
     Known(Known),
     Erase(EraseSignal),
     Departure(DepartureSignal),
@@ -76,7 +75,7 @@ pub struct Resumed {
 }
 
 impl Control {
-    /// Returns `None` for a malformed element, and for one that has another purpose or belongs to a later release.
+    /// Returns `None` for a malformed element, and for one that has another purpose or is unknown.
     pub(super) fn parse(child: &ChildRef<'_>) -> Option<Self> {
         let text = |name: &str| child.attr(name).map(Box::from);
         Some(match (child.name, child.ns) {
@@ -107,7 +106,7 @@ impl Control {
             ("clock", ns::WARREN_FMUC) => Self::Clock(ClockSignal::parse(child)?),
             ("received", ns::WARREN_FMUC) => Self::Receipt(child.attr("n")?.parse().ok()?),
             ("path" | "total" | "away" | "unreachable" | "serving" | "sites" | "relaying", ns::WARREN_FMUC) => {
-                Self::Announcement(Announcement::parse(child)?, child.attr("v").and_then(|v| v.parse().ok()))
+                Self::Announcement(Announcement::parse(child)?, child.attr("v")?.parse().ok()?)
             }
             ("probe" | "ready", ns::WARREN_FMUC) => Self::Standby(StandbySignal::parse(child)?),
             ("known", ns::WARREN_FMUC) => Self::Known(Known::parse(child)?),

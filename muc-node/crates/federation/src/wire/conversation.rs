@@ -12,10 +12,9 @@ pub struct Offer {
     pub members: [BareJid; 2],
     /// When the copy on each member's site was created, as far as the sender knows.
     pub ends: [Option<UnixMs>; 2],
-    /// The sender's session. Release 0.2.0 omits it.
-    pub session: Option<RoomInstance>,
-    /// The receiver's side has had a copy before. The element then has a name that release 0.2.0 ignores, because it
-    /// would not check the ends.
+    /// The sender's session.
+    pub session: RoomInstance,
+    /// The receiver's side has had a copy before. The element is then called `<continued/>`.
     pub is_continued: bool,
 }
 
@@ -25,7 +24,7 @@ impl Offer {
         Some(Self {
             members: [member("first")?, member("second")?],
             ends: ["first-end", "second-end"].map(|name| element.attr(name)?.parse().ok().map(UnixMs)),
-            session: read_session(element),
+            session: read_session(element)?,
             is_continued: element.name == "continued",
         })
     }
@@ -37,7 +36,7 @@ impl Offer {
             .attr("second", self.members[1].as_str())
             .attr_opt("first-end", first_end)
             .attr_opt("second-end", second_end)
-            .attr_opt("session", self.session.map(|session| session.to_string()))
+            .attr("session", self.session.to_string())
     }
 }
 

@@ -2,8 +2,8 @@
 //! (`docs/internals/protocol-fleets.md`).
 //!
 //! The leader of each site runs the protocol, and the other nodes forward its stanzas. The state is in memory, and
-//! starts afresh whenever the leader or its set of nodes changes. That repairs whatever a deposed leader or a node of an
-//! earlier release has answered in the meantime.
+//! starts afresh whenever the leader or its set of nodes changes. That repairs whatever a deposed leader has answered
+//! in the meantime.
 
 mod exchange;
 mod report;

@@ -256,7 +256,7 @@ impl Sender {
                 }
             }
             _ if condition == Some(Condition::BadRequest) => {
-                tracing::warn!(peer = ?stanza.head.from, "a peer cannot parse the lists of people; upgrade both sites");
+                tracing::warn!(peer = ?stanza.head.from, "a peer cannot parse the lists of people; report this as a bug");
                 self.phase = Phase::Unsupported;
             }
             _ if is_error => self.restart(),

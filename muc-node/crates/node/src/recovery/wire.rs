@@ -65,7 +65,7 @@ impl Page {
     }
 }
 
-/// It travels in [`crate::Frame::Service`], where earlier releases ignore it.
+/// It travels in [`crate::Frame::Service`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Note {
     /// To all nodes: the stored recoveries have changed.

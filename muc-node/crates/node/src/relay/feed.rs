@@ -168,10 +168,7 @@ impl RemoteFeed {
     }
 
     pub fn on_written(&mut self) {
-        // A holder of an earlier release confirms files in the same way as chat.
-        if self.unwritten.pop_front().is_none() {
-            self.on_file_written();
-        }
+        self.unwritten.pop_front();
     }
 
     pub fn on_file_written(&mut self) {

@@ -61,8 +61,6 @@ pub(super) struct Bounds {
     pub was_trimmed: bool,
     /// The messages before this time belong to a destroyed room.
     pub created_at: UnixMs,
-    /// The source's own messages before this time may predate the sharing, and its release cannot tell.
-    pub shared_since: UnixMs,
 }
 
 #[derive(Clone, Copy)]
@@ -113,8 +111,7 @@ fn check_age(room: &Room, message: &Candidate<'_>, bounds: Bounds) -> Result<(),
     refuse_if(time < bounds.created_at, Refusal::Destroyed)?;
     // Retention spares the current subject.
     let is_spared = is_subject && room.log.subject().is_none_or(|subject| subject.row.sent_at < message.sent_at);
-    refuse_if((time < bounds.retained_since || bounds.was_trimmed) && !is_spared, Refusal::Expired)?;
-    refuse_if(is_from_peer && time < bounds.shared_since, Refusal::Unshared)
+    refuse_if((time < bounds.retained_since || bounds.was_trimmed) && !is_spared, Refusal::Expired)
 }
 
 /// A destruction ends the room's archive at the root, on an equal site, and in a hub's copies, which take older

@@ -79,7 +79,7 @@ struct Side {
 /// The stored state of one site's copy. The members are in the affiliation list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-#[expect(clippy::struct_excessive_bools, reason = "nodes of release 0.2.0 read the serialised form")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct CopyState {
     sides: [Side; 2],
     /// Whether an account of this site has been the member. No later account of that name may become one.
@@ -306,7 +306,7 @@ impl Conversation<'_> {
         let Some(fmuc) = Fmuc::read(&stanza.content).filter(|_| !stanza.head.type_.is_error()) else { return false };
         let delivery = fmuc.delivery.unwrap_or_default();
         state.has_ended |= delivery.has_ended;
-        let is_foreign = fmuc.conversation.as_ref().is_some_and(|offer| !state.merge(side, offer, self.now.wall));
+        let is_foreign = fmuc.conversation.as_ref().is_some_and(|offer| !state.merge(side, offer));
         if is_foreign
             && !state.has_ended
             && let Some(offer) = &fmuc.conversation
@@ -318,7 +318,7 @@ impl Conversation<'_> {
                 self.room.outbox.push(Effect::LossDetected);
                 return true;
             }
-            if offer.session.is_some() && offer.ends[1 - side].is_none() && state.sides[1 - side].end.is_some() {
+            if offer.ends[1 - side].is_none() && state.sides[1 - side].end.is_some() {
                 // The neighbour has lost the conversation and started it again. Its site decides whether it returns.
                 self.announce_ends(peer);
                 return true;
@@ -329,10 +329,6 @@ impl Conversation<'_> {
         link.refused = link.refused.max(delivery.refused);
         if side == UPSTREAM {
             link.session = link.session.or(fmuc.resumed().and_then(|resumed| resumed.session));
-            if fmuc.resumed().is_some() && fmuc.extensions.versions.is_none() {
-                // Release 0.2.0 names no ends. Its successor must not pass for a site that has never had a copy.
-                link.end.get_or_insert(self.now.wall);
-            }
         } else if fmuc.peering && fmuc.conversation.is_some() && !is_foreign {
             link.session = link.session.or(fmuc.session);
         }
@@ -353,7 +349,7 @@ impl Conversation<'_> {
             return true;
         }
         let ends = state.ends();
-        if fmuc.peering && fmuc.conversation.is_some_and(|offer| offer.session.is_some() && offer.ends != ends) {
+        if fmuc.peering && fmuc.conversation.is_some_and(|offer| offer.ends != ends) {
             self.announce_ends(peer);
         }
         false

@@ -259,7 +259,7 @@ impl<'a> Federation<'a> {
         true
     }
 
-    fn handle_announcement(&mut self, peer: &BareJid, announcement: &Announcement, version: Option<Version>) {
+    fn handle_announcement(&mut self, peer: &BareJid, announcement: &Announcement, version: Version) {
         if !self.room.announcements().accept(peer, announcement, version) {
             return;
         }

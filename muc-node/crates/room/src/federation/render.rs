@@ -26,9 +26,7 @@ pub(super) fn message(
     let peer = permit.peer();
     let (content, mut fmuc) =
         attachments::content_for_peer(topology, now, peer, &message.content, &message.files, fmuc);
-    if message.mentions.is_some()
-        && topology.state.peering(peer).is_some_and(|peering| peering.is_warren() && peering.extensions.mentions)
-    {
+    if message.mentions.is_some() && topology.state.is_warren(peer) {
         let linked = if topology.shares_files_with(peer) { &[] } else { message.files.as_slice() };
         fmuc = fmuc.children(mention::wire::for_peer(info, topology.occupants, message, linked));
     }

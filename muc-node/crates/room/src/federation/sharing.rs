@@ -158,7 +158,6 @@ impl Sharing<'_> {
                 return true;
             }
             self.room.offers().handle_enforced_version(peer, stored);
-            self.room.offers().handle_versioned_copy(peer);
             self.room.offers().handle_report(peer, stored);
         }
         match &fmuc.control {
@@ -208,20 +207,16 @@ impl Sharing<'_> {
             Signal::Withdraw(header, kind) => self.handle_withdrawal(peer, id, header, *kind),
             Signal::Describe(header) => self.send_state(peer, id, header),
             Signal::State(part) => self.handle_state(peer, id.unwrap_or_default(), part),
-            Signal::Accepted { has_versions: true, .. }
-                if id.is_some() && self.room.offers().defers_to_recovery(peer, version) => {}
+            Signal::Accepted { .. } if id.is_some() && self.room.offers().defers_to_recovery(peer, version) => {}
             Signal::Accepted { .. } if !self.room.peer_features.offers.by_copy.contains_key(peer) => {
                 if id.is_some() {
                     self.room.offers().send_signal(peer, id, element("unknown"));
                 }
             }
-            Signal::Accepted { has_versions, is_applied } => {
+            Signal::Accepted { is_applied } => {
                 // A new copy sends its first join before it has stored the offer.
                 if *is_applied && self.room.offers().record_follower(peer, true) {
                     self.room.sender().update_access();
-                }
-                if *has_versions {
-                    self.room.offers().handle_versioned_copy(peer);
                 }
                 self.room.offers().handle_report(peer, version);
             }

@@ -187,7 +187,7 @@ impl PeerFeature<'_, DeliveryStatus> {
             self.state.outdate_site_lists(peer, self.now.mono);
         }
         match event {
-            PeerEvent::SyncStarted(peer, sync) if sync.extensions.status => self.begin_sync(peer, sync),
+            PeerEvent::SyncStarted(peer, sync) if self.room.federation.is_warren(peer) => self.begin_sync(peer, sync),
             PeerEvent::SyncStarted(peer, _) | PeerEvent::Removed(peer) => self.state.forget_peer(peer, self.outbox),
             // Store the watermark, because the peer can no longer be asked.
             PeerEvent::Disconnected(peer) => {
@@ -232,7 +232,7 @@ impl PeerFeature<'_, DeliveryStatus> {
         let in_transit = self.room.federation.peering(peer).map_or(0, |peering| peering.send.unacknowledged());
         let has_backlog = in_transit >= MIN_BACKLOG_STANZAS || self.room.delivery.is_syncing(peer);
         let status = &mut *self.state;
-        // A join can come from a room that has lost its data, or that has been rolled back to an earlier release.
+        // A join can come from a room that has lost its data.
         if let Some(known) = status.peers.get_mut(peer)
             && !fmuc.peering
         {

@@ -125,20 +125,6 @@ fn acknowledged_outage_report_lasts_without_repetitions() {
 }
 
 #[test]
-fn older_peer_gets_each_announcement_once_and_without_a_version() {
-    let mut chain = chain();
-    chain.filters.insert((SHIP, HUB), |xml| Some(xml.replace(" versions=", " unknown=")));
-    chain.rooms[SHIP].restart();
-    chain.wait(30);
-    let announced = chain.rooms[HUB].handle(maintenance(true));
-    let to_ship = announced.sent_to_peers().into_iter().find(|xml| xml.contains(address(SHIP).as_str())).unwrap();
-    assert!(to_ship.contains("<away") && !to_ship.contains(" v="), "{to_ship}");
-    chain.act(HUB, |_| announced);
-    assert!(!sent_by_hub(&mut chain).contains("<away"));
-    assert!(ship_expects_maintenance(&mut chain));
-}
-
-#[test]
 fn erasure_fails_for_a_site_that_stays_unreachable_for_half_a_year() {
     let mut chain = chain();
     cut_hub_from_shore(&mut chain);

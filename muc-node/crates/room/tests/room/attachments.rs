@@ -264,9 +264,9 @@ fn held_message_announces_its_file_only_when_it_is_published() {
 }
 
 #[test]
-fn site_with_an_older_node_gets_links_until_that_node_has_left() {
+fn site_without_files_gets_links_until_it_stores_files() {
     let mut chain = Sites::with_upload(None);
-    chain.configure(HUB, Site { has_older_nodes: true, ..config_of(HUB) });
+    chain.configure(HUB, Site { files: None, ..config_of(HUB) });
     chain.post(&body(SHIP));
     for at in [HUB, SHORE] {
         chain.expect(at, &[&body(SHIP)]);
@@ -280,7 +280,7 @@ fn site_with_an_older_node_gets_links_until_that_node_has_left() {
 #[test]
 fn offer_that_changes_during_a_join_is_negotiated_again() {
     let mut chain = Sites::with_upload(None);
-    chain.queue(SHIP, |room| room.handle(Input::Site(Site { has_older_nodes: true, ..config_of(SHIP) }.into())));
+    chain.queue(SHIP, |room| room.handle(Input::Site(Site { files: None, ..config_of(SHIP) }.into())));
     chain.configure(SHIP, config_of(SHIP));
     chain.post(&body(SHIP));
     chain.expect_everywhere(body);

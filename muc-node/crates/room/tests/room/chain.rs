@@ -300,7 +300,7 @@ fn conversation_pauses_while_a_link_does_not_share_user_rooms() {
 #[test]
 fn ship_off_the_route_gets_the_same_refusal_whether_or_not_the_conversation_exists() {
     let join = format!(
-        "<peering xmlns='{0}'/><conversation xmlns='{0}' first='user@a.lit' second='user@b.lit'/>",
+        "<peering xmlns='{0}'/><conversation xmlns='{0}' first='user@a.lit' second='user@b.lit' session='1'/>",
         ns::WARREN_FMUC
     );
     let refusal = Chain::default().send_to_hub(C, &join);

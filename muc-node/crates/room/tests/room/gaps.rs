@@ -186,7 +186,7 @@ fn gaps_of_a_peer_are_archived_at_most_once_a_minute_and_none_is_lost() {
         let period = format!("first='2023-11-14T20:0{minute}:00Z' last='2023-11-14T20:0{minute}:30Z'");
         format!("<gap xmlns='urn:warren:fmuc:0' messages='{messages}' {period}/>")
     };
-    // Release 18bf57b reports no size.
+    // The size of a gap may be unknown.
     assert_eq!(report(""), [(GapDirection::Inbound, 0)]);
     for gap in [gap(20, 1), gap(20, 1), gap(25, 1), gap(7, 2)] {
         assert_eq!(report(&gap), []);

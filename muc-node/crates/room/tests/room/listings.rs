@@ -260,24 +260,6 @@ fn ordinary_client_is_not_listed_and_its_presence_is_no_shorter() {
 }
 
 #[test]
-fn peer_that_ignores_the_mark_keeps_the_occupant_and_its_position() {
-    let sites = &mut chain();
-    sites.filters.insert((HUB, SHIP), |xml| Some(xml.replace(" listed=", " unknown=")));
-    sites.received[SHIP].clear();
-    open_tab(sites);
-    let unlist = format!("<unlist xmlns='{NS}'/>");
-    let other_tab =
-        format!("<presence type='unavailable' from='{ZOE}/2' to='{}/Zoe'>{unlist}</presence>", address(SHORE));
-    sites.act(SHORE, |room| room.stanza(&other_tab));
-    assert_eq!(shown(sites), ["Zoe"; 3]);
-    close_tab(sites);
-    sites.wait(60);
-    assert_eq!(shown(sites), [""; 3]);
-    let received = sites.received[SHIP].concat();
-    assert!(received.contains("unknown='false'") && !received.contains("<resumed"), "{received}");
-}
-
-#[test]
 fn end_of_a_listing_reaches_a_ship_that_has_a_standby_and_has_missed_no_message() {
     let sites = &mut chain();
     configure(sites, SHIP, |config| {
@@ -328,17 +310,6 @@ fn full_archive_has_no_address_of_an_earlier_reader() {
     sites.wait(1000);
     let received = sites.received[SHIP].concat();
     assert!(received.contains("Hello") && !received.contains(ZOE), "{received}");
-}
-
-#[test]
-fn site_with_an_older_node_stores_no_listing() {
-    let sites = &mut chain();
-    for at in [HUB, SHORE] {
-        sites.set_site(at, Site { has_older_nodes: true, ..site_with(at, |peer| peer.flavour = FlavourHint::Warren) });
-        open_tab(sites);
-        assert!(!sites.rooms[at].record_keys().concat().contains(ZOE));
-        leave_room(sites);
-    }
 }
 
 #[test]

@@ -336,17 +336,17 @@ fn reference_names_an_account_that_another_sites_list_still_lacks() {
 
 #[test]
 fn nick_means_the_user_who_has_it_on_the_authors_site() {
-    for is_older_peer in [false, true] {
+    for lacks_decision in [false, true] {
         for (text, expected) in [("sam: tea?", [1, 0]), ("@sam (rooms.s1.lit)", [0, 1])] {
             let mut sites = fleet(Anonymity::SemiAnonymous);
-            if is_older_peer {
+            if lacks_decision {
                 sites.filters.insert((SHIP, HUB), |xml| Some(xml.replace("<mention ", "<unknown ")));
             }
             // The joins cross, so each site shows the other's Sam under an alias.
             sites.queue(SHIP, |room| room.join(&sam(SHIP), "sam"));
             sites.act(HUB, |room| room.join(&sam(HUB), "sam"));
             sites.act(SHIP, |room| room.send_message(&user(SHIP), &format!("<body>{text}</body>")));
-            assert_eq!([SHIP, HUB].map(|at| mentions_of_sam(&mut sites, at)), expected, "{text}, {is_older_peer}");
+            assert_eq!([SHIP, HUB].map(|at| mentions_of_sam(&mut sites, at)), expected, "{text}, {lacks_decision}");
         }
     }
 }
@@ -371,15 +371,4 @@ fn anonymous_room_withholds_an_absent_members_address_from_peers() {
     sites.act(SHIP, |room| room.send_message(&user(SHIP), "<body>@sam</body>"));
     assert_eq!(mentions_in(&sites.received[HUB].concat()), ["begin='0' end='4'"]);
     assert_eq!([SHIP, SHORE].map(|at| mentions_of_sam(&mut sites, at)), [1, 0]);
-}
-
-#[test]
-fn peer_without_the_extension_gets_no_decision() {
-    let mut sites = fleet(Anonymity::NonAnonymous);
-    sites.filters.insert((SHIP, HUB), |xml| Some(xml.replace(" mentions='true'", "")));
-    sites.rooms[SHIP].restart();
-    sites.wait(120);
-    sites.act(HUB, |room| room.send_message(&user(HUB), "<body>@user0</body>"));
-    assert_eq!([SHIP, SHORE].map(|at| mentions_in(&sites.received[at].concat()).len()), [0, 1]);
-    assert_eq!(mentions_in(&sites.shown(SHIP)), ["jid='user@s0.lit' begin='0' end='6'"]);
 }

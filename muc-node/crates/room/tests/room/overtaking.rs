@@ -391,15 +391,3 @@ fn early_copy_of_an_unvouched_author_is_refused_and_held_at_its_turn() {
     vouch(&mut fleet, Vouch::Any);
     fleet.assert_complete(HUB, &[]);
 }
-
-#[test]
-fn site_with_an_older_node_receives_everything_in_order() {
-    let mut fleet = after_outage(Options::default(), |fleet| {
-        let site = Site { has_older_nodes: true, ..site_config(Options::default(), HUB, &Vouch::Any) };
-        fleet.set_site(HUB, site);
-        fleet.write("mayday", URGENT);
-    });
-    assert!(fleet.count_received(HUB, "mayday") > 0);
-    fleet.drain();
-    fleet.assert_complete(HUB, &[]);
-}

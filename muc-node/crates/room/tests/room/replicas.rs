@@ -80,21 +80,6 @@ fn assert_time_survives_lost_reflection(author: usize, cut_link: (usize, usize))
 }
 
 #[test]
-fn primary_that_corrects_no_clocks_dates_a_message_by_its_arrival() {
-    let mut sites = replicas(OutagePolicy::Refuse, NOW.wall);
-    let without_clock =
-        |xml: String| Some(if xml.contains("<resumed") { xml.replace(" t=", " unknown=") } else { xml });
-    sites.filters.insert((SHORE, HUB), without_clock);
-    sites.rooms[HUB].restart();
-    sites.rooms[HUB].complete_reads();
-    sites.wait(60);
-    let forwarded = sites.rooms[HUB].send_message(&user(HUB), BODY);
-    sites.wait(2);
-    sites.act(HUB, |_| forwarded);
-    assert_logged_with(&sites, sites.rooms[SHORE].now.wall);
-}
-
-#[test]
 fn wrong_clock_of_a_replica_makes_no_message_look_delayed() {
     for offset_ms in [-600_000, 60_000, 600_000] {
         let mut sites = replicas(OutagePolicy::Refuse, UnixMs(NOW.wall.0.saturating_add_signed(offset_ms)));

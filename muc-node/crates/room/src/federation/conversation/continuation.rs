@@ -18,7 +18,7 @@ use super::{Conversation, ConversationState, CopyState, Verdict, route};
 use crate::federation::repair::Gate;
 use crate::recovery_call::{Call, Holding};
 
-/// Stands for an end that release 0.2.0 has created.
+/// Stands for an end whose time of creation is unknown.
 const UNDATED: UnixMs = UnixMs(0);
 
 /// How long a returning copy waits for the site's administrator to start a recovery.
@@ -60,23 +60,18 @@ impl CopyState {
             self.sides[local].end = offer.ends[local];
             self.returned_at = Some(now);
         }
-        self.merge(side, offer, now);
+        self.merge(side, offer);
         self.sides[side].is_continued = offer.is_continued;
     }
 
     /// Takes the ends from an offer of the neighbour on `side`. Returns false if it belongs to another conversation.
-    pub(super) fn merge(&mut self, side: usize, offer: &Offer, now: UnixMs) -> bool {
-        let Some(session) = offer.session else {
-            // Release 0.2.0 offers only new conversations, and names no ends.
-            self.sides[side].end.get_or_insert(now);
-            return !self.sides[side].is_continued;
-        };
+    pub(super) fn merge(&mut self, side: usize, offer: &Offer) -> bool {
         let differs = |(ours, theirs): (Option<UnixMs>, Option<UnixMs>)| ours.zip(theirs).is_some_and(|(a, b)| a != b);
-        if self.sides[side].session != Some(session) && self.ends().into_iter().zip(offer.ends).any(differs) {
+        if self.sides[side].session != Some(offer.session) && self.ends().into_iter().zip(offer.ends).any(differs) {
             return false;
         }
         let near = &mut self.sides[side];
-        near.session = near.session.and(Some(session));
+        near.session = near.session.and(Some(offer.session));
         if near.end.is_none() || offer.ends[side] > Some(UNDATED) {
             near.end = offer.ends[side];
         }
@@ -109,7 +104,7 @@ impl CopyState {
 
     fn offer(&self, side: usize, members: [BareJid; 2], session: RoomInstance) -> Option<El> {
         let is_continued = self.sides[side].session.is_some() || self.sides[side].is_continued;
-        let offer = Offer { members, ends: self.ends(), session: Some(session), is_continued };
+        let offer = Offer { members, ends: self.ends(), session, is_continued };
         (!is_continued || !self.has_ended || self.sides[side].lost_at.is_some()).then(|| offer.to_element())
     }
 }

@@ -82,7 +82,7 @@ impl Federation<'_> {
         self.room.sender().sharing().update_disclosure(false);
     }
 
-    /// The room stores its access only when the log grows, and earlier releases stored less of it or none.
+    /// The room stores its access only when the log grows, so the peerings and the transfers may know more.
     fn restore_access(&mut self) {
         self.room.sender().update_access();
         for peer in self.room.federation.peers().cloned().collect::<Vec<_>>() {
@@ -150,9 +150,7 @@ impl Federation<'_> {
         let progressed = self.room.peer_features.transfers.take_progressed();
         self.room.status().maintain_status(&progressed);
         for peer in self.room.peer_features.status.take_outdated_peers() {
-            if self.room.peer_features.announcements.is_reliable(&peer) {
-                self.room.announcements().announce(&peer, Announcement::Sites);
-            }
+            self.room.announcements().announce(&peer, Announcement::Sites);
         }
         self.update_awake();
     }

@@ -13,7 +13,7 @@ use crate::federation::PeerFeature;
 /// What the room has negotiated with a site. It is stored, because transfers continue while the peering is idle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Exchange {
-    /// Earlier releases let the site have the files after this position, which is where its syncs had started.
+    /// The earliest position at which a sync with the site has started.
     after: Seq,
     /// Whether the last sync has negotiated files.
     is_active: bool,

@@ -22,7 +22,7 @@ const RECENT_POSITIONS: u64 = 1000;
 const MAX_READS: usize = 512;
 /// Further files are reported to a peer only once.
 const MAX_UNCONFIRMED_FILES: usize = 256;
-/// An earlier release never confirms a complete file.
+/// The room stops reporting a complete file to a peer that does not confirm it.
 const MAX_COMPLETION_ATTEMPTS: u32 = 6;
 
 /// The further attempts at lost files.

@@ -3,8 +3,6 @@
 //! Each of these values has a version, and is repeated until the peer reports that version. A sync replaces or clears
 //! them all, so the join and its response each name a version that outdates the earlier ones.
 //!
-//! A peer that has not negotiated versions gets each value once, and its values are accepted in the order of arrival.
-//!
 //! Before a site goes down for maintenance, it tells its peers when it will be back. Until that time, the peers
 //! keep that site's users as occupants and show them as away.
 
@@ -32,7 +30,7 @@ struct Exchange {
     received: BTreeMap<Topic, Version>,
 }
 
-/// The exchanges with the peers that have negotiated versions.
+/// The exchanges with the Warren peers that have synced since the room was loaded.
 #[derive(Debug, Default)]
 pub(in crate::federation) struct Announcements {
     peers: BTreeMap<BareJid, Exchange>,
@@ -43,11 +41,6 @@ pub(in crate::federation) struct Announcements {
 impl Announcements {
     pub(in crate::federation) fn deadline(&self) -> Option<Duration> {
         self.deadline
-    }
-
-    /// Whether announcements between this room and `peer` are repeated until they arrive.
-    pub fn is_reliable(&self, peer: &BareJid) -> bool {
-        self.peers.contains_key(peer)
     }
 
     /// The version for this room's join or its response to one. It is at least that of every earlier announcement.
@@ -67,7 +60,8 @@ impl PeerFeature<'_, Announcements> {
             PeerEvent::SyncStarted(peer, sync) => {
                 let sent_floor = self.state.floor_for(peer, self.now);
                 self.state.peers.remove(peer);
-                if let Some(received_floor) = sync.extensions.versions {
+                if self.room.federation.is_warren(peer) {
+                    let received_floor = sync.extensions.versions;
                     self.state
                         .peers
                         .insert(peer.clone(), Exchange { sent_floor, received_floor, ..Exchange::default() });
@@ -87,9 +81,7 @@ impl PeerFeature<'_, Announcements> {
 
     /// Sends `peer` a value that replaces the previous one of its topic.
     pub(in crate::federation) fn announce(&mut self, peer: &BareJid, announcement: Announcement) {
-        let Some(exchange) = self.state.peers.get_mut(peer) else {
-            return self.send_control(peer, wire::control_element().child(announcement.to_element(None)));
-        };
+        let Some(exchange) = self.state.peers.get_mut(peer) else { return };
         let published = exchange.sent.entry(announcement.topic()).or_default();
         let is_event = announcement == Announcement::Sites;
         published.set(Some(announcement), self.now);
@@ -104,9 +96,8 @@ impl PeerFeature<'_, Announcements> {
         &mut self,
         peer: &BareJid,
         announcement: &Announcement,
-        version: Option<Version>,
+        version: Version,
     ) -> bool {
-        let Some(version) = version else { return true };
         let topic = announcement.topic();
         // The peer repeats a value that this room cannot keep yet. The end of a sync clears the maintenance.
         let is_ready = match self.room.federation.peering_state(peer) {

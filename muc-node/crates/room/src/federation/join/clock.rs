@@ -34,7 +34,7 @@ impl JoinSender<'_> {
         let timers = self.policy().peer_timers(peer);
         let interval = timers.ack_timeout * MIN_INTERVAL_TIMEOUTS;
         if let Some(peering) = self.room.federation.peering(peer)
-            && peering.extensions.time.is_some()
+            && peering.is_warren()
             && fmuc.written_at.or(fmuc.t).is_some_and(|time| !peering.clock.explains(time, timers, self.now.wall))
             && peering.clock.signalled_at.is_none_or(|at| at + interval <= self.now.mono)
         {

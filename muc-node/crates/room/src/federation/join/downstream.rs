@@ -51,7 +51,6 @@ impl Joins<'_> {
         peering.record_join(first.clone());
         let sync = peering.numbering.number_join(self.now);
         let has_no_position = peering.row().rx_last.is_none();
-        let long_position = peering.row().rx_last.as_deref().and_then(|h| wire::long_position_element(h, peer));
         // The join may carry a sketch: a compact summary of which of the peer's occupants this room already knows. Omit
         // the sketch if this room may still accept the response to an earlier join, which would outdate it.
         let is_only_join = !peering.has_ambiguous_joins();
@@ -89,7 +88,7 @@ impl Joins<'_> {
             } else if has_no_position || self.policy().has_standby_uplink() {
                 fmuc = sequence::add_seen_ids(&self.room.info, &self.room.federation, fmuc, |_| true);
             }
-            fmuc = fmuc.child(sync).children(long_position).children(self.room.conversation().conversation_offer(peer));
+            fmuc = fmuc.child(sync).children(self.room.conversation().conversation_offer(peer));
             fmuc = fmuc.children(self.topology().stored_offer_element(peer));
             if self.room.info.standby() == Some(peer) {
                 fmuc = fmuc.child(self.room.info.shares().enforced_element());
@@ -120,7 +119,7 @@ impl Joins<'_> {
     /// position after which this room resends its own log.
     pub(in crate::federation) fn handle_resumed(&mut self, peer: &BareJid, resumed: &Resumed, fmuc: &Fmuc) {
         if !self.room.federation.is_other_sync(peer, fmuc) {
-            self.room.federation.outages.on_join_response(peer, self.now);
+            self.room.federation.outages.on_join_response(peer);
         }
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         match peering.classify_response(fmuc.sync) {
@@ -175,19 +174,16 @@ impl Joins<'_> {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         peering.parts.covered = covered;
         let resume_point = (resumed.session, resumed.p.as_deref());
-        if peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now) {
-            if let Some(position) = position {
-                peering.gap_ledger().rewind(position, &mut self.room.outbox);
-            }
-            let sync = SyncStart { extensions: fmuc.extensions, session: resumed.session, is_replica: false, position };
-            self.room.federation().notify_features(PeerEvent::SyncStarted(peer, sync));
-            self.room.sender().presence().handle_total(peer, fmuc.total);
-            self.sender().compare_clocks(peer, fmuc.extensions.time);
-            self.room.federation.save(peer, &mut self.room.outbox);
-            self.replace_outdated_offer(peer, fmuc.extensions);
-        } else {
-            self.drive_peering(peer, Event::Lost(Loss::Gap));
+        peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now);
+        if let Some(position) = position {
+            peering.gap_ledger().rewind(position, &mut self.room.outbox);
         }
+        let sync = SyncStart { extensions: fmuc.extensions, session: resumed.session, is_replica: false, position };
+        self.room.federation().notify_features(PeerEvent::SyncStarted(peer, sync));
+        self.room.sender().presence().handle_total(peer, fmuc.total);
+        self.sender().compare_clocks(peer, fmuc.extensions.time);
+        self.room.federation.save(peer, &mut self.room.outbox);
+        self.replace_outdated_offer(peer, fmuc.extensions);
     }
 
     /// Starts receiving the response to this room's join from a peer without Warren's extensions. Such a peer sends no

@@ -15,15 +15,11 @@ impl JoinSender<'_> {
         Extensions {
             summary: self.topology().summary_offer(peer),
             early: self.topology().early_offer(peer),
-            status: true,
             duplex,
-            receipts: true,
-            files: offers_files(self.room.info.site()),
-            gaps: true,
-            mentions: true,
+            files: self.room.info.site().files.is_some(),
             pause: self.offers_pause(peer),
             time: Some(self.now.wall),
-            versions: Some(self.room.peer_features.announcements.floor_for(peer, self.now)),
+            versions: self.room.peer_features.announcements.floor_for(peer, self.now),
             audit: self.audit_offer(peer),
         }
     }
@@ -43,12 +39,12 @@ impl JoinSender<'_> {
         Extensions {
             summary: None,
             early: join.early.and(self.topology().early_offer(peer)),
-            files: join.files && offers_files(self.room.info.site()),
+            files: join.files && self.room.info.site().files.is_some(),
             pause: join.pause && self.offers_pause(peer),
-            time: join.time.and(Some(self.now.wall)),
-            versions: join.versions.map(|_| self.room.peer_features.announcements.floor_for(peer, self.now)),
+            time: Some(self.now.wall),
+            versions: self.room.peer_features.announcements.floor_for(peer, self.now),
             audit: join.audit.and(self.audit_offer(peer)),
-            ..join
+            duplex: join.duplex,
         }
     }
 
@@ -63,7 +59,7 @@ impl JoinSender<'_> {
             peering.parts.precedence.on_sync_started(pause);
             peering.parts.relayed = Relayed::default();
             peering.extensions = Extensions {
-                files: extensions.files && offers_files(self.room.info.site()),
+                files: extensions.files && self.room.info.site().files.is_some(),
                 pause,
                 audit,
                 ..extensions
@@ -73,18 +69,13 @@ impl JoinSender<'_> {
     }
 }
 
-/// An older node would neither fetch a peer's files nor serve them.
-pub(super) fn offers_files(site: &Site) -> bool {
-    site.files.is_some() && !site.has_older_nodes
-}
-
 impl Joins<'_> {
     /// Joins again if the response may refer to an offer that no longer applies.
     pub(super) fn replace_outdated_offer(&mut self, peer: &BareJid, response: Extensions) {
         let site = self.room.info.site();
         let has_fast_bearer = site.peers.get(peer.domain().as_str()).is_some_and(|it| it.auto.is_some() && !it.slow);
         if self.room.federation.peering_mut(peer).is_some_and(|peering| std::mem::take(&mut peering.has_outdated_offer))
-            && (response.files != offers_files(site) || has_fast_bearer)
+            && (response.files != site.files.is_some() || has_fast_bearer)
         {
             self.drive_peering(peer, Event::RejoinRequested);
         }
@@ -94,7 +85,7 @@ impl Joins<'_> {
     /// terms change only at the next sync, because the link cannot afford one for each room.
     pub(in crate::federation) fn renegotiate_extensions(&mut self, old: &Site) {
         let info = &self.room.info;
-        let concerns_all = offers_files(old) != offers_files(info.site());
+        let concerns_all = old.files.is_some() != info.site().files.is_some();
         let is_outdated =
             |peer: &&BareJid| concerns_all || info.site().has_changed_bearer(old, peer) && !info.has_slow_link(peer);
         for peer in self.room.federation.peers().filter(is_outdated).cloned().collect::<Vec<_>>() {

@@ -16,7 +16,6 @@ use jid::BareJid;
 use warren_federation::{Event, Loss, Site};
 use warren_model::PeeringState;
 
-use super::extensions::offers_files;
 use super::{JoinSender, Joins};
 use crate::federation::{PeerEvent, Peering, Topology};
 use crate::payload::{Payload, Unlisting};
@@ -121,7 +120,8 @@ impl JoinSender<'_> {
     /// them may be lost, and none is sent while the peering is down.
     pub(in crate::federation) fn forbid_pauses_after_change(&mut self, old: &Site) {
         let site = self.room.info.site();
-        let concerns_all = old.maintenance_until != site.maintenance_until || offers_files(old) != offers_files(site);
+        let concerns_all =
+            old.maintenance_until != site.maintenance_until || old.files.is_some() != site.files.is_some();
         for (peer, peering) in self.room.federation.peerings_mut() {
             let domain = peer.domain().as_str();
             if concerns_all || old.peers.get(domain) != site.peers.get(domain) {

@@ -161,11 +161,6 @@ pub fn listing_removal(rows: &[RecordRow], user: &BareJid) -> Option<Row> {
     rows.iter().any(|row| row.key == key).then_some(Row::RecordGone(key))
 }
 
-/// An older node would keep the record of a user whom it erases.
-fn may_start_listing(view: RoomView<'_>, user: &BareJid, peer: Option<&BareJid>) -> bool {
-    !view.info.site().has_older_nodes && may_be_listed(view, user, peer)
-}
-
 fn may_be_listed(view: RoomView<'_>, user: &BareJid, peer: Option<&BareJid>) -> bool {
     if !members::shows_absent_people_to(view.info, Role::Participant) {
         return false;
@@ -189,7 +184,7 @@ impl PresenceSender<'_> {
         let is_introduced = self.room.federation.summarises_for(peer);
         let listing = match self.room.federation.listings.users.get(&user) {
             Some(known) => Listing { is_introduced, ..known.clone() },
-            None if may_start_listing(self.room.view(), &user, None) => {
+            None if may_be_listed(self.room.view(), &user, None) => {
                 Listing { nick: nick.into(), peer: None, is_introduced, list_version: 0 }
             }
             None => return false,
@@ -197,8 +192,7 @@ impl PresenceSender<'_> {
         self.room.federation.listings.upsert(user, listing, self.room.outbox)
     }
 
-    /// Sends the end of a listing as a leave of the bare JID. An earlier release finds no such occupant, and only advances
-    /// its position, so this needs no negotiation.
+    /// Sends the end of a listing as a leave of the bare JID.
     pub(in crate::federation) fn send_unlisting(&mut self, peer: &BareJid, logged: &DecodedRow, unlisting: Unlisting) {
         let row = &logged.row;
         let Some(user) = &row.jid else { return };
@@ -222,7 +216,7 @@ impl Presence<'_> {
     /// Handles the mark on the presence of an admitted user. It must precede the relaying of that presence.
     pub(super) fn handle_listing(&mut self, peer: &BareJid, client: &Jid, remote_nick: &ResourceRef) {
         let user = client.to_bare();
-        if self.room.federation.is_warren(peer) && may_start_listing(self.room.view(), &user, Some(peer)) {
+        if self.room.federation.is_warren(peer) && may_be_listed(self.room.view(), &user, Some(peer)) {
             let nick = Box::from(&*nicks::local_nick_for(self.room.view(), peer, Some(client), remote_nick));
             let people = &self.room.info.site().people;
             let list_version = match self.room.federation.listings.remote(&user) {

@@ -3,13 +3,12 @@
 use jid::{BareJid, Jid, ResourceRef};
 use serde_bytes::ByteBuf;
 use smallvec::smallvec;
-use warren_federation::{Event, Fmuc, Loss, MucUser, Privileges};
+use warren_federation::{Fmuc, MucUser, Privileges};
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::{Content, PresenceType, Stanza, ns};
 
 use super::{Presence, nicks, privileges};
 use crate::feature::{leave, nick, presence, role, sanitize_presence};
-use crate::federation::{Peering, Topology};
 use crate::payload::{Cause, Join, Leave, Payload};
 use crate::render::Reflection;
 use crate::state::{Entry, Home, Nick, Occupant};
@@ -55,10 +54,6 @@ impl Presence<'_> {
             return;
         }
         match self.authorize_remote_user(peer, user, nick, MucUser::read(&stanza.content).privileges) {
-            // A response can be overtaken between this site's nodes. Only a new sync shows which list is current.
-            Some(_) if fmuc.id.is_none() && self.topology().contradicts_last_sync(peer, user, nick) => {
-                self.room.joins().drive_peering(peer, Event::Lost(Loss::Gap));
-            }
             Some(privileges) => {
                 if fmuc.listed == Some(true) {
                     self.handle_listing(peer, user, nick);
@@ -296,14 +291,6 @@ impl Presence<'_> {
             nick::change_nick(self.room, known, &local_nick);
         }
         local_nick
-    }
-}
-
-impl Topology<'_> {
-    /// Whether a surplus response to a join lists an occupant whom this room does not know by that nickname.
-    fn contradicts_last_sync(self, peer: &BareJid, user: &Jid, nick: &ResourceRef) -> bool {
-        self.state.peering(peer).is_some_and(Peering::is_in_surplus_response)
-            && self.occupants.by_peer_jid(peer, user).is_none_or(|known| **known.home_nick() != *nick.as_str())
     }
 }
 

@@ -26,8 +26,6 @@ use crate::state::{DecodedRow, Entry};
 
 /// An older entry is added to the archive without being shown.
 const MAX_LATE_AGE: Duration = Duration::from_hours(24);
-const MAY_PREDATE_SHARING: &str = "some of its messages may be from before the room was shared with all sites, and were \
-    left out; upgrade that site and recover again, or give them to all sites with `recover --release` and its name";
 
 impl Repair<'_> {
     /// Logs a page in one transaction.
@@ -146,7 +144,6 @@ impl Repair<'_> {
                 pull.fail("some of its messages are malformed, or too large for this site");
             }
             Refusal::Malformed => self.count_missing(pull, session, key),
-            Refusal::Unshared => pull.fail(MAY_PREDATE_SHARING),
             _ => {}
         }
     }

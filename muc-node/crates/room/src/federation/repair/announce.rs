@@ -171,12 +171,8 @@ impl Repair<'_> {
             return announcer.attempts.clear();
         }
         let state = &self.room.federation;
-        // Versions and recovery belong to the same release.
         let uninformed = state.peers().filter(|peer| !announcer.informed.contains(*peer));
-        let peers: Vec<_> = uninformed
-            .filter(|peer| state.is_up(peer) && state.peering(peer).is_some_and(|it| it.extensions.versions.is_some()))
-            .cloned()
-            .collect();
+        let peers: Vec<_> = uninformed.filter(|peer| state.is_up(peer) && state.is_warren(peer)).cloned().collect();
         for peer in peers {
             let retry = self.policy().peer_timers(&peer).retry;
             let repairs = &mut self.room.peer_features.repairs;

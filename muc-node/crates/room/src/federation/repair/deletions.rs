@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::archive::{Archived, site_hash};
+use warren_federation::archive::Archived;
 use warren_model::UnixMs;
 
 use super::{Pull, Repair, Repairs};
@@ -47,27 +47,6 @@ impl Repair<'_> {
         self.retained_since().max(self.created_at(source, pull))
     }
 
-    /// Release 0.3.0 also serves what its room had logged before it moved to the hub. The room was certainly shared when
-    /// the oldest message was written that has arrived in sequence, or that is from another site.
-    fn shared_since(&self, source: &BareJid) -> UnixMs {
-        let info = &self.room.info;
-        let domain = source.domain().as_str();
-        let is_current = self.room.federation.peering(source).is_some_and(|it| it.extensions.audit.is_some());
-        let is_released = info.site().recovery.as_ref().is_some_and(|recovery| recovery.released.contains(domain));
-        let may_be_origin = info.config().owners.all_sites
-            && !info.is_declared()
-            && !self.topology().is_relaying_source(source)
-            && self.room.peer_features.offers.moved_from().is_none_or(|room| room == source);
-        if is_current || is_released || !may_be_origin {
-            return UnixMs(0);
-        }
-        let site = site_hash(source);
-        let mut entries = self.archive_index().iter();
-        entries
-            .find(|(_, item)| !item.is_recovered || item.site != site)
-            .map_or(UnixMs(u64::MAX), |((time, _), _)| *time)
-    }
-
     pub(super) fn bounds_for(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> Bounds {
         let logged = self.room.federation.seen.find(&entry.id, Some(&entry.by));
         Bounds {
@@ -76,7 +55,6 @@ impl Repair<'_> {
             retained_since: self.retained_since(),
             was_trimmed: logged.is_some_and(|(_, it)| it.seq < self.room.peer_features.repairs.trimmed.low),
             created_at: self.created_at(source, pull),
-            shared_since: self.shared_since(source),
         }
     }
 }

@@ -284,8 +284,7 @@ impl Repair<'_> {
     fn advance_pull(&mut self, source: &BareJid, pull: &mut Pull) -> Option<Session> {
         let is_audit = pull.session.as_ref().map_or(pull.wanted.is_none(), |session| session.is_audit);
         let range = if is_audit { pull.audited } else { pull.wanted }?;
-        if self.room.info.site().has_older_nodes
-            || !pull.is_called() && !self.may_pull_uncalled(source)
+        if !pull.is_called() && !self.may_pull_uncalled(source)
             || is_audit && !self.is_audited_with(source)
             || pull.session.is_none() && self.awaits_equal_source(source)
         {

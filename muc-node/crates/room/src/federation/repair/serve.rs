@@ -9,7 +9,7 @@ use warren_federation::access::{MAX_WITHDRAWALS, Permit};
 use warren_federation::archive::{Archived, Item, Key, MAX_KEYS, Request, Response, Signal, State, describe_range};
 use warren_model::fault::injected;
 use warren_model::gcra::Rate;
-use warren_model::{LogKind, LogRow, PeeringState, Seq, UnixMs};
+use warren_model::{LogKind, LogRow, PeeringState, Seq};
 
 use super::{Gate, Purpose, Repair};
 use crate::federation::access::Permits;
@@ -83,9 +83,7 @@ impl Repair<'_> {
             }
             if let Some(response) = response {
                 // Only the first response has the time, so that the pieces of repeated pages fit together.
-                let is_first = matches!(job.request, Request::Compare { proofs: Some(_), .. });
-                let time = if is_first { self.now.wall } else { UnixMs(0) };
-                self.send_archive_signal(&job.peer, &Signal::Response(job.number, time, response));
+                self.send_archive_signal(&job.peer, &Signal::Response(job.number, response));
             }
             if is_open {
                 self.repairs().jobs.insert(site, job);

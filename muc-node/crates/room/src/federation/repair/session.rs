@@ -77,7 +77,7 @@ impl Session {
             self.assembly.add(piece)
         };
         match signal? {
-            Signal::Response(number, _, response) if self.request.as_ref().is_some_and(|it| it.0 == number) => {
+            Signal::Response(number, response) if self.request.as_ref().is_some_and(|it| it.0 == number) => {
                 self.response = Some(response);
                 None
             }

@@ -22,7 +22,7 @@ use crate::state::DecodedRow;
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(in crate::federation) struct Continuity {
     /// When the room completed its first sync with any upstream room, or last closed a hole. From then on, its log is
-    /// complete and in order. It is 0 if there was no earlier message, or if an earlier release did the first sync.
+    /// complete and in order. It is 0 if there was no earlier message, or if the time of the first sync is unknown.
     joined_at: Option<UnixMs>,
     hole: Option<Hole>,
     /// When the room last refused a message from upstream.

@@ -25,7 +25,7 @@ pub(in crate::federation) use relay::has_report;
 impl Resumption<'_> {
     /// Handles the peer's report that it has to skip deleted messages.
     pub(in crate::federation) fn handle_truncated(&mut self, peer: &BareJid, fmuc: &Fmuc) {
-        if fmuc.id.is_none() || self.accept_report(peer, fmuc) {
+        if self.accept_report(peer, fmuc) {
             self.handle_missing(peer, Some(fmuc.gap.unwrap_or_default()));
         }
     }
@@ -97,8 +97,7 @@ impl Resumption<'_> {
 
 impl ResumptionSender<'_> {
     /// Reports that the catch-up to `peer` has to skip deleted messages after the position `after`. For a Warren peer,
-    /// the report includes the element that XEP-0311 6.2 defines for clients, which is all that earlier releases
-    /// understand.
+    /// the report includes the element that XEP-0311 6.2 defines for clients.
     pub(in crate::federation) fn report_outbound_gap(&mut self, peer: &BareJid, gap: Gap, after: Seq) {
         // An equal site gets from the audit whatever retention has kept. Only an overflow of its backlog has a period.
         let is_filled = self.policy().is_equal(peer) && gap.period.is_none();
@@ -109,13 +108,11 @@ impl ResumptionSender<'_> {
         if self.room.federation.is_warren(peer) {
             let truncated = El::ns("presence-session", ns::PRESENCE_SESSION).attr("type", "truncated");
             let figures = gap.add_to(El::ns("gap", ns::WARREN_FMUC));
-            let mut fmuc = wire::control_element().child(truncated).child(figures);
-            if self.room.federation.peering(peer).is_some_and(|peering| peering.extensions.gaps) {
-                // The report is sequenced, so that the peer cannot accept the later messages without it. The hyphen
-                // keeps its acknowledgement from covering the next entry.
-                let id = format!("{}-", self.room.info.keys().encode(self.room.info.epoch(), after.next()));
-                fmuc = self.room.sequence().sequence(peer, after, &id, None, fmuc);
-            }
+            let fmuc = wire::control_element().child(truncated).child(figures);
+            // The report is sequenced, so that the peer cannot accept the later messages without it. The hyphen keeps
+            // its acknowledgement from covering the next entry.
+            let id = format!("{}-", self.room.info.keys().encode(self.room.info.epoch(), after.next()));
+            let fmuc = self.room.sequence().sequence(peer, after, &id, None, fmuc);
             self.room.send_control(peer, fmuc);
         }
         // A peer that prefers another upstream room may still get the messages there, and announces the outcome itself.

@@ -1,5 +1,5 @@
-//! Guesses which messages a relay has acknowledged and lost. The audit finds those messages too, but releases up to
-//! 0.3.0 have none, and neither has a ship's peering with the standby. A newly found case needs no rule here.
+//! Guesses which messages a relay has acknowledged and lost. The audit finds those messages too, but a ship's
+//! peering with the standby has none. A newly found case needs no rule here.
 
 use jid::BareJid;
 use warren_federation::{Fmuc, Resumed};

@@ -179,7 +179,7 @@ impl Positions<'_> {
         self.topology.state.seen.last_before(cutoff).max(in_history.map(|logged| logged.row.seq))
     }
 
-    /// Places a peer that has never had an upstream room, has lost its data, or runs an earlier release.
+    /// Places a peer that has never had an upstream room, or has lost its data.
     fn without_time(self, claims: &Claims<'_>, user: Option<&Jid>) -> Option<Seq> {
         if claims.is_empty() {
             return self.owed_after().filter(|owed| *owed < self.before_history());

@@ -96,11 +96,6 @@ impl Sequence<'_> {
             self.room.joins().begin_plain_sync(peer);
         }
         let kind = if subject_only(&stanza.content) { LogKind::Subject } else { LogKind::Message };
-        if kind == LogKind::Subject
-            && let Some(peering) = self.room.federation.peering_mut(peer)
-        {
-            peering.end_surplus_response();
-        }
         let state = self.room.federation.peering_state(peer);
         if !matches!(state, Some(PeeringState::Syncing | PeeringState::Up | PeeringState::Leaving))
             || !self.accept_sequenced(peer, fmuc)

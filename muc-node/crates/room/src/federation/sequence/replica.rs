@@ -350,12 +350,10 @@ impl SequenceSender<'_> {
     /// The time at which the author's room received `message`, and that time on this site's clock if the two differ.
     /// Every copy carries them, so a primary whose store has lost the first copy logs the next with the same time.
     ///
-    /// Both are `None` for a subject, because the primary orders new subjects by their arrival. They are also `None` if
-    /// the primary cannot correct a wrong clock, which would make new messages look delayed.
+    /// Both are `None` for a subject, because the primary orders new subjects by their arrival. They are also `None` for
+    /// other software, which cannot correct a wrong clock.
     fn times_for_primary(&self, primary: &BareJid, message: &PendingMessage) -> (Option<UnixMs>, Option<UnixMs>) {
-        let corrects_clocks =
-            self.room.federation.peering(primary).is_some_and(|peering| peering.extensions.time.is_some());
-        if message.kind == LogKind::Subject || !corrects_clocks {
+        if message.kind == LogKind::Subject || !self.room.federation.is_warren(primary) {
             return (None, None);
         }
         let Some(downstream) = &message.downstream else { return (Some(message.queued_at.wall), None) };

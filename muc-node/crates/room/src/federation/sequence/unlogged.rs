@@ -74,7 +74,7 @@ impl SequenceSender<'_> {
         let mut recipient = El::ns("for", ns::WARREN_FMUC).text(target.bare().as_str());
         // The loss of a typing notification or a read marker needs no error.
         let has_text = content.iter().any(|child| matches!(child.name, "body" | "encrypted"));
-        if has_text && self.room.federation.peering(&peer).is_some_and(|peering| peering.extensions.receipts) {
+        if has_text && self.room.federation.is_warren(&peer) {
             let envelope = Envelope { peer: peer.clone(), author: author.clone(), to: to.into(), id: head.id.clone() };
             let number = self.room.federation.receipts.request(envelope, self.now.mono).ok_or(TOO_MANY_UNCONFIRMED)?;
             recipient = recipient.attr("n", number.to_string());

@@ -192,7 +192,7 @@ impl PeerFeature<'_, Offers> {
             offer.update(copy::kind_at(copy, self.room.info.site()), digest, is_withdrawn, access, self.now);
         offer.keeps_copy = has_lost_route || offer.keeps_copy && !offer.is_accepted();
         if has_changed || offer.is_members_only != was_restricted {
-            offer.store(copy, self.outbox);
+            offer.save(copy, self.outbox);
         }
         self.check_until_joined(copy);
     }

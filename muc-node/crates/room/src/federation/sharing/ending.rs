@@ -116,9 +116,7 @@ impl Sharing<'_> {
             return self.object(peer, is_same_room.then_some(&BTreeMap::new()));
         }
         self.room.offers().send_signal(peer, id, sharing::accepted());
-        // Release 0.2.0 omits the id if the room is being destroyed, but also if it has forgotten the copy.
-        let is_forgotten = id.is_none() && !self.room.federation.is_up(peer);
-        if is_outdated || !is_same_room || is_forgotten {
+        if is_outdated || !is_same_room {
             return self.detach(Detachment::Lost);
         }
         if header.overrides.is_some() && source.is_replaced_by(header) {
@@ -349,7 +347,7 @@ impl Sharing<'_> {
                     Some(LocalAccess::MembersHaveWritten) => {
                         !offer.is_members_only() || offer.entries.iter().any(is_new_member)
                     }
-                    // Release 0.2.0 has handled the withdrawal.
+                    // The record does not tell who could read the copy.
                     None => !offer.is_members_only(),
                 }
     }

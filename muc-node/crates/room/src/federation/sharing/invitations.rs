@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use jid::{BareJid, Jid};
 use warren_federation::sharing::terms::{Invitation, MAX_INVITATIONS};
 use warren_federation::sharing::{MAX_REASON_CHARS, copy, element, truncate};
-use warren_federation::{CopyKind, Site};
+use warren_federation::{CopyKind, Record, Site};
 use warren_model::peer::route_to;
 use warren_model::people::Lookup;
 use warren_model::{Affiliation, PeerConfig, Vouch};
@@ -92,7 +92,7 @@ impl Sharing<'_> {
             Invitation { serial: self.now.wall.0, from, to, reason: truncate(reason, MAX_REASON_CHARS) },
             self.now,
         );
-        offer.store(copy, &mut self.room.outbox);
+        offer.save(copy, &mut self.room.outbox);
         self.room.federation.sharing.invalidate();
     }
 
@@ -181,7 +181,7 @@ impl Sharing<'_> {
         if let Some(offer) = self.room.peer_features.offers.by_copy.get_mut(copy)
             && offer.take_invitee(invitee)
         {
-            offer.store(copy, &mut self.room.outbox);
+            offer.save(copy, &mut self.room.outbox);
             self.fail_invitation(invitee, reason.to_owned());
         }
         self.room.offers().send_signal(copy, None, element("noted").attr("jid", invitee.as_str()));
@@ -238,7 +238,7 @@ impl Sharing<'_> {
             let before = offer.invitations.len();
             offer.invitations.retain(|invitation| invitation.from != *user && invitation.to != *user);
             if offer.invitations.len() < before {
-                offer.store(copy, &mut self.room.outbox);
+                offer.save(copy, &mut self.room.outbox);
             }
         }
         self.change_source(|source| {

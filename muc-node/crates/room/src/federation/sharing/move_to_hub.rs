@@ -10,9 +10,9 @@ use warren_model::fault::injected;
 use warren_model::{Affiliation, RoomCreation};
 use warren_xmpp::{Condition, ErrorType, PresenceType, Stanza, StanzaError, ns};
 
+use super::Sharing;
 use super::invitations::next_site;
 use super::offers::is_final;
-use super::{Offers, Sharing};
 use crate::feature::config;
 use crate::federation::repair;
 use crate::notice::{self, NoticeKind};
@@ -56,13 +56,6 @@ pub(crate) fn authorize_move(stanza: &Stanza, site: &Site) -> Result<BareJid, &'
         return Err("it does not accept the room's owner");
     }
     Ok(owner)
-}
-
-impl Offers {
-    /// On the hub: the room of another site from which this one has moved, unless a rebuild has lost that.
-    pub(in crate::federation) fn moved_from(&self) -> Option<&BareJid> {
-        self.state_recovery.identity.moved_from.as_ref().map(|from| &from.room)
-    }
 }
 
 impl Sharing<'_> {
@@ -115,7 +108,7 @@ impl Sharing<'_> {
         {
             let reason = match error.text {
                 Some(text) if error.condition == Condition::NotAcceptable => truncate(&text, MAX_REASON_CHARS),
-                _ => "it needs a newer release of Warren".to_owned(),
+                _ => "it gave no reason".to_owned(),
             };
             let mut local = self.room.info.config().clone();
             local.owners.all_sites = false;

@@ -26,7 +26,7 @@ use super::state_recovery::StateRecovery;
 use super::{Access, Sharing};
 use crate::federation::{PeerEvent, PeerFeature};
 use crate::io::Effect;
-use crate::state::{Outbox, RoomInfo};
+use crate::state::RoomInfo;
 
 /// What a room offers to other sites.
 #[derive(Debug, Default)]
@@ -88,15 +88,13 @@ impl Offers {
 /// What a room offers to one site. A confirmed withdrawal is kept, because the site may be restored from a backup.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
-#[expect(clippy::struct_excessive_bools, reason = "nodes of release 0.2.0 read the serialised form")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Offer {
     /// The value is [`Self::digest`] and [`Self::last_invitation`].
     pub state: Published<(Box<str>, u64)>,
     /// A digest of the terms, without the invitations.
     #[serde(rename = "version")]
     digest: Box<str>,
-    /// Mirrors `state` for nodes of release 0.2.0.
-    is_confirmed: bool,
     pub(super) is_withdrawn: bool,
     /// The site takes part as a copy, or has never joined. A withdrawal does not affect a site that declares the room itself.
     is_followed: bool,
@@ -116,9 +114,6 @@ pub(super) struct Offer {
     /// The entries of the current version. `None` until the room has derived them after loading.
     #[serde(skip)]
     pub(super) access: Option<Access>,
-    /// The copy ignores outdated offers, so one may pass an earlier one on the link.
-    #[serde(skip)]
-    may_overtake: bool,
     /// Asks the copy which version it has, until it responds.
     #[serde(skip)]
     pub check: Retry,
@@ -129,11 +124,6 @@ impl Record for Offer {
 }
 
 impl Offer {
-    pub(super) fn store(&mut self, copy: &BareJid, outbox: &mut Outbox) {
-        self.is_confirmed = self.state.is_acknowledged();
-        self.save(copy, outbox);
-    }
-
     /// Whether the site has confirmed a withdrawal.
     pub fn has_ended(&self) -> bool {
         self.is_withdrawn && self.state.is_acknowledged()
@@ -253,11 +243,11 @@ impl Sharing<'_> {
         }
         let invitations = std::mem::take(&mut offer.invitations);
         if !invitations.is_empty() {
-            offer.store(copy, &mut self.room.outbox);
+            offer.save(copy, &mut self.room.outbox);
         }
         let reason = match error.text {
             Some(text) if error.condition == Condition::NotAcceptable => truncate(&text, MAX_REASON_CHARS),
-            _ => "the site needs a newer release of Warren".to_owned(),
+            _ => "it gave no reason".to_owned(),
         };
         for invitation in invitations {
             self.fail_invitation(&invitation.to, format!("{} refused the room: {reason}", copy.domain()));
@@ -324,7 +314,7 @@ impl PeerFeature<'_, Offers> {
             Some(withdrawal) => vec![header.add_to(withdrawal.to_element())],
             None => {
                 // Urgent messages pass the backlog, and the copy would have to refuse them.
-                if offer.may_overtake && offer.unconfirmed_narrowing().is_some() {
+                if offer.state.acknowledged() != Version::NONE && offer.unconfirmed_narrowing().is_some() {
                     class = PeerClass::Control;
                 }
                 let detached = self.room.info.shares().is_detached().then_some("true");
@@ -368,16 +358,10 @@ impl PeerFeature<'_, Offers> {
         let mut is_news = false;
         for (copy, offer) in offers.filter(|(_, offer)| offer.is_followed != is_followed) {
             offer.is_followed = is_followed;
-            offer.store(copy, self.outbox);
+            offer.save(copy, self.outbox);
             is_news = true;
         }
         is_news
-    }
-
-    pub(super) fn handle_versioned_copy(&mut self, copy: &BareJid) {
-        if let Some(offer) = self.state.by_copy.get_mut(copy) {
-            offer.may_overtake = true;
-        }
     }
 
     /// Handles the copy's statement of the version that it has. A copy that is ahead objects to the repeated offer.
@@ -390,7 +374,7 @@ impl PeerFeature<'_, Offers> {
                 offer.decisions.settle(stored);
                 offer.decisions.overridden = None;
             }
-            offer.store(copy, self.outbox);
+            offer.save(copy, self.outbox);
         }
         if !self.check_until_joined(copy)
             && let Some(offer) = self.state.by_copy.get_mut(copy)
@@ -411,7 +395,7 @@ impl PeerFeature<'_, Offers> {
     pub(super) fn renew_offer(&mut self, copy: &BareJid) {
         if let Some(offer) = self.state.by_copy.get_mut(copy).filter(|offer| !offer.is_withdrawn) {
             offer.state.overtake(Version::NONE, self.now);
-            offer.store(copy, self.outbox);
+            offer.save(copy, self.outbox);
         }
     }
 

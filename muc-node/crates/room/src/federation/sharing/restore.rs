@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::Version;
 use warren_federation::sharing::Objection;
+use warren_federation::{Record, Version};
 use warren_model::Affiliation;
 
 use super::access::{EVERYBODY, key_of};
@@ -137,7 +137,7 @@ impl Sharing<'_> {
             offer.decisions.settle_lost(stored);
         }
         offer.supersede(stored, self.now);
-        offer.store(copy, &mut self.room.outbox);
+        offer.save(copy, &mut self.room.outbox);
         self.room.federation.sharing.invalidate();
         if !is_relay && (is_ahead || !lost.is_empty()) {
             self.announce_restore(copy);

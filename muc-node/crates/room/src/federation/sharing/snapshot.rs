@@ -35,7 +35,7 @@ impl Sharing<'_> {
         let source = self.room.info.shares().active_source()?;
         let mut notes = source.notes.clone().with_entries(self.offered_entries().map(|row| (&row.jid, row.value)));
         if notes.settings.is_empty() {
-            // Release 0.2.0 has stored the offer.
+            // The copy's own settings are those of the last offer.
             notes.settings = serialised_settings(self.room.info.config());
         }
         notes.service_bans =

@@ -244,7 +244,7 @@ impl Sharing<'_> {
                 offer.decisions.settle_lost(stored);
             }
             offer.supersede(stored, self.now);
-            offer.store(copy, &mut self.room.outbox);
+            offer.save(copy, &mut self.room.outbox);
             self.room.federation.sharing.invalidate();
         }
     }

@@ -110,9 +110,9 @@ impl Outages {
     }
 
     /// Called for each response to a join, even a repeated one. The upstream peer reports its outages afresh.
-    pub(in crate::federation) fn on_join_response(&mut self, peer: &BareJid, now: Now) {
+    pub(in crate::federation) fn on_join_response(&mut self, peer: &BareJid) {
         if let Some(session) = self.sessions.get_mut(peer) {
-            session.reports.receive(BTreeSet::new(), now.mono);
+            session.reports.receive(BTreeSet::new());
         }
     }
 
@@ -281,7 +281,7 @@ impl Health<'_> {
             // The peer has already waited for the outage to last.
             timing.announce_after = Duration::ZERO;
             connection = match connection {
-                _ if session.is_some_and(|session| session.reports.lists(remote, self.now.mono)) => {
+                _ if session.is_some_and(|session| session.reports.lists(remote)) => {
                     Connection::Down(Fault::Unreachable, self.now.wall)
                 }
                 Connection::Down(..) => Connection::Recovering,
@@ -361,10 +361,9 @@ impl Health<'_> {
             let pace = match (outages.has_many_sites(), self.room.info.has_slow_link(peer)) {
                 (false, _) => Pace::Immediate,
                 (true, false) => Pace::Batched,
-                (true, true) => Pace::WithRepetition,
+                (true, true) => Pace::Slow,
             };
             let reports = &mut outages.sessions.entry(peer.clone()).or_default().reports;
-            reports.is_reliable = self.room.peer_features.announcements.is_reliable(peer);
             let report = reports.update(&rooms, pace, self.now.mono);
             due.extend(
                 report.map(|rooms| (peer.clone(), warren_federation::Announcement::Unreachable(rooms.to_vec()))),
@@ -385,9 +384,7 @@ impl Health<'_> {
         let is_credible = |room: &&BareJid| !federation.is_peer(room) && policy.may_relay_ids_of(peer, room);
         let rooms: BTreeSet<_> = rooms.iter().filter(is_credible).cloned().collect();
         federation.outages.track_behind(peer, &rooms, now);
-        let reports = &mut federation.outages.sessions.entry(peer.clone()).or_default().reports;
-        reports.is_reliable = self.room.peer_features.announcements.is_reliable(peer);
-        reports.receive(rooms, now.mono);
+        federation.outages.sessions.entry(peer.clone()).or_default().reports.receive(rooms);
     }
 
     /// Counts a message from `peer` if it is late and has a body. Reactions and the like do not mislead a reader.

@@ -105,7 +105,6 @@ fn acknowledgements_travel_once_on_an_idle_link_and_in_a_window_behind_a_backlog
     }
 }
 
-/// Release 0.2.0 refuses the early copy of any reaction in the same way.
 #[test]
 fn peer_that_does_not_know_the_urgent_message_gets_the_acknowledgement_at_its_turn() {
     let mut fleet = Sites::hub_and_ships(Options::default());

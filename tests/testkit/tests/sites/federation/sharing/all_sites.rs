@@ -12,7 +12,7 @@ const ANN: User = (1, "ann");
 const ALL_SITES: &str = "{urn:warren:fmuc:0}all-sites";
 const BOOKMARK: &str = "{urn:warren:fmuc:0}bookmark";
 
-/// Site 3 keeps the pairing of an earlier release.
+/// Site 3 allows neither remote owners nor rooms for all sites.
 fn fleet(nodes: usize) -> Fleet {
     let mut fleet = Fleet::new(nodes);
     (1..3).for_each(|ship| fleet.allow_owners(ship));

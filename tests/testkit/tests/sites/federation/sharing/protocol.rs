@@ -24,7 +24,7 @@ fn every_node_holds_the_backlog_of_a_site_without_a_number_until_it_states_one()
     fleet.say(HUB_USER, "ops", "#before");
     assert!(fleet.log(SHIP, "ops").contains("#before"));
 
-    // The ship seems to be an earlier release, and the hub's question about that gets no response.
+    // The ship seems to have another number, and the hub's question about that gets no response.
     fleet.strip = Some(" protocol='1'");
     fleet.delay = Some("urn:warren:protocol:");
     fleet.restart(SHIP);

@@ -166,17 +166,6 @@ fn ship_cannot_report_on_another_ship() {
 }
 
 #[test]
-fn site_without_the_extension_is_unknown_and_is_not_asked() {
-    let mut fleet = start(|_| {});
-    fleet.strip = Some(" status='true'");
-    fleet.restart(2);
-    fleet.wait(10);
-    let id = say(&mut fleet);
-    assert_eq!(status(&mut fleet, ANN, &id), "s0 stored, s2 unknown, s3 stored");
-    assert!(!fleet.arrived(2).contains("<locate"));
-}
-
-#[test]
 fn command_reports_on_all_sites_and_bad_requests_get_errors() {
     let mut fleet = start(|_| {});
     let id = say(&mut fleet);

@@ -78,7 +78,7 @@ impl Resumption<'_> {
 impl ResumptionSender<'_> {
     /// Sends the report in a notice, if there is one and it concerns `peer`.
     pub(in crate::federation) fn send_gap_report(&mut self, peer: &BareJid, logged: &DecodedRow, notice: &Message) {
-        let Some(peering) = self.room.federation.peering(peer).filter(|peering| peering.extensions.gaps) else {
+        let Some(peering) = self.room.federation.peering(peer).filter(|peering| peering.is_warren()) else {
             return;
         };
         let Ok(content) = Content::parse(&notice.content) else { return };

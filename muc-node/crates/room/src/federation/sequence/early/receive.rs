@@ -176,7 +176,7 @@ impl Topology<'_> {
     /// Whether this room accepts early copies outside the sequence.
     fn may_be_overtaken(self, peer: &BareJid) -> bool {
         let state = self.state;
-        // A replica that refused the copy, or runs an earlier release, would show the message in another position.
+        // A replica that refused the copy would show the message in another position.
         let has_replicas = state.early.durable.replicas.iter().any(|replica| state.is_peer(replica));
         self.supports_overtaking() && !has_replicas && !self.requests_full_archive(peer)
     }
@@ -192,8 +192,7 @@ impl Topology<'_> {
             && self.info.keys().decode(id).is_none();
         let is_new =
             !state.seen.contains_id(id) && !state.early.awaits_turn(id) && !state.early.arrivals.is_withdrawn(id);
-        !self.info.site().has_older_nodes
-            && is_valid_id
+        is_valid_id
             && is_new
             && (may_overtake(content) || reaction_target(content).is_some())
             // The margin is for the elements that the sender has added.

@@ -73,7 +73,6 @@ impl Sequence<'_> {
         self.room.federation.replica.recovery_read = next;
         if next.is_none() {
             drop_queued(self.room);
-            self.store_pending_again();
             if !self.room.info.is_replica() {
                 self.publish_pending_locally();
             }
@@ -119,18 +118,6 @@ impl Sequence<'_> {
         }
         self.room.federation.replica.insert_recovered(pending);
     }
-
-    /// Moves the pending messages to the end of the log, because a node of release e68484c4 searches only the newest
-    /// entries. All move in one write, so that the next recovery finds them in the same order.
-    fn store_pending_again(&mut self) {
-        for mut message in std::mem::take(&mut self.room.federation.replica.pending) {
-            if let Some(row) = message.row.take() {
-                clear_pending_row(&mut self.room.outbox, Some(row));
-                message.row = Some(self.persist_pending_message(&message));
-            }
-            self.room.federation.replica.pending.push_back(message);
-        }
-    }
 }
 
 impl SequenceSender<'_> {
@@ -153,7 +140,7 @@ impl SequenceSender<'_> {
     /// Called after the room was loaded. Starts to reload the stored messages that the primary room has not confirmed.
     ///
     /// The search starts at [`OldestPending`], and always covers the most recent entries. Those hold the messages that
-    /// have just timed out, and the pending messages of a release that wrote no such record.
+    /// have just timed out.
     pub(in crate::federation) fn recover_pending_messages(&mut self) {
         if self.room.info.is_replica() {
             let timeout = u64::try_from(replica_timeouts(self.room.info).1.as_millis()).unwrap_or(u64::MAX);
