@@ -1,6 +1,6 @@
 # One site with one room. Run it with `muc-node serve --manifests examples/minimal --store sqlite:rooms.sqlite`,
 # or apply the same file with kubectl.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata:
   name: chat
@@ -20,7 +20,7 @@ metadata:
 stringData:
   secret: change-me
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata:
   name: lobby                        # its address: lobby@rooms.example.org

@@ -27,13 +27,8 @@ async fn packaged_node_serves_reloads_and_stops_as_its_unit_specifies() -> Resul
     let root = dir.path().join("root");
     run("dpkg-deb", &["--extract".as_ref(), package.as_ref(), &root]).await?;
 
-    let sample = root.join("etc/warren/warren.yaml");
-    run(
-        bins.join("muc-node").to_str().context("the path is not UTF-8")?,
-        &["check".as_ref(), &root.join("etc/warren")],
-    )
-    .await?;
-    fs::remove_file(sample)?;
+    let sample = root.join("usr/share/warren/warren.yaml");
+    run(bins.join("muc-node").to_str().context("the path is not UTF-8")?, &["check".as_ref(), &sample]).await?;
     for (file, text) in Node::config(&world, Site::Wonderland)?.manifests()? {
         fs::write(root.join("etc/warren").join(file), text)?;
     }

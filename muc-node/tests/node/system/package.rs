@@ -34,7 +34,20 @@ fn assert_removal_keeps_the_units_enabled_and_a_purge_removes_the_keys(package: 
         grep 'start.* muc-node.service' /run/calls; grep 'start.* muc-node-backup.timer' /run/calls
         dpkg --purge muc-node
         [ ! -e /etc/warren ]
-        dpkg --install "$0"; muc-node init --system ship.fleet.example"#;
+        dpkg --install "$0"; muc-node init --system ship.fleet.example
+        dpkg --purge muc-node
+
+        # A package with another sample, as a conffile. The upgrade asks nothing, and replaces only an unused sample.
+        mkdir -p earlier/DEBIAN earlier/etc/warren
+        dpkg-deb --field "$0" > earlier/DEBIAN/control
+        echo /etc/warren/warren.yaml > earlier/DEBIAN/conffiles
+        echo sample > earlier/etc/warren/warren.yaml
+        dpkg-deb --build earlier
+        dpkg --install earlier.deb; echo own > /etc/warren/warren.yaml
+        dpkg --install "$0"; grep -x own /etc/warren/warren.yaml
+        dpkg --purge muc-node; dpkg --install earlier.deb
+        dpkg --install "$0"; muc-node init --system ship.fleet.example
+        dpkg --install "$0"; grep ship.fleet.example /etc/warren/warren.yaml"#;
     output_of(Command::new("unshare").args(["--mount", "sh", "-exc", script, package]).current_dir(work));
 }
 
