@@ -47,7 +47,7 @@ mod tests {
         let managers: Vec<_> = fields.iter().map(|fields| json!({"fieldsV1": fields})).collect();
         let manifest = |uplink| json!({LAST_APPLIED: json!({"spec": {"federation": {"uplink": uplink}}}).to_string()});
         let mut room: FederatedRoom = serde_json::from_value(json!({
-            "apiVersion": "warren.chat/v1alpha1", "kind": "FederatedRoom",
+            "apiVersion": "warren.chat/v1", "kind": "FederatedRoom",
             "metadata": {"name": "ops", "managedFields": managers, "annotations": applied.map(manifest)},
             "spec": {"serviceRef": {"name": "chat"},
                 "federation": {"uplink": {"join": "WhenOccupied", "candidates": [{"peer": "hq"}]}}},

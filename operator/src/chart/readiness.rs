@@ -21,7 +21,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// two polls, so a service that has just started shows none yet.
 const MIN_READY_SECONDS: i64 = 10;
 /// The problems that another site or a push service can cause. They do not fail the test of this site.
-const REMOTE_PROBLEMS: [&str; 15] = [
+const REMOTE_PROBLEMS: [&str; 16] = [
     "CopyDetached",
     "DomainUnreachable",
     "JoinRefused",
@@ -36,6 +36,7 @@ const REMOTE_PROBLEMS: [&str; 15] = [
     "PeerUnreachable",
     "PushServiceFailing",
     "TooManyBookmarks",
+    "UpgradeNeeded",
     "UsersNotVouched",
 ];
 
@@ -63,12 +64,7 @@ pub(super) async fn run(args: &Args, client: Client) -> anyhow::Result<()> {
         let service = services.get(&args.service).await.context("cannot read the MucService")?;
         let mut rooms = rooms.list(&all).await.context("cannot list the FederatedRooms")?.items;
         rooms.retain(|room| is_in_release(room, &args.release) || is_hosted_by(room, &service));
-        let sites = match sites.list(&all).await {
-            Ok(list) => Some(list.items),
-            // The chart of an earlier release does not grant this permission.
-            Err(kube::Error::Api(status)) if status.is_forbidden() => None,
-            Err(error) => return Err(error).context("cannot list the FederationPeers"),
-        };
+        let sites = sites.list(&all).await.context("cannot list the FederationPeers")?.items;
         let status = service.status.unwrap_or_default();
         let mut failures = Vec::from_iter(failure("MucService", &service.metadata, &status.conditions));
         failures.extend(status.problems.iter().filter(|problem| affects_local_users(problem)).map(|problem| {
@@ -79,14 +75,9 @@ pub(super) async fn run(args: &Args, client: Client) -> anyhow::Result<()> {
             let conditions = room.status.as_ref().map(|status| status.conditions.as_slice());
             failure("FederatedRoom", &room.metadata, conditions.unwrap_or_default())
         }));
-        let report = if let Some(sites) = &sites {
-            failures.extend(rooms.iter().flat_map(|room| peers::failures(room, sites)));
-            peers::report(&rooms, sites)
-        } else {
-            vec!["The peers are not checked, because this pod may not list them: upgrade the chart".to_owned()]
-        };
+        failures.extend(rooms.iter().flat_map(|room| peers::failures(room, &sites)));
         if Instant::now() >= deadline || (failures.is_empty() && has_settled(&status.conditions)) {
-            for line in report.iter().chain(&failures) {
+            for line in peers::report(&rooms, &sites).iter().chain(&failures) {
                 writeln!(io::stdout(), "{}", Escaped(line))?;
             }
             if !failures.is_empty() {

@@ -12,6 +12,7 @@ use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::{ByteString, DeepMerge};
 use kube::api::{ObjectMeta, Patch, PatchParams};
 use kube::{Api, Client};
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::json;
 
 use crate::certificates;
@@ -239,8 +240,7 @@ fn complete_users(data: &mut Data, users: &[String]) -> anyhow::Result<()> {
 
 fn complete_database(data: &mut Data, host: &str) -> anyhow::Result<()> {
     let password = get_or_insert(data, "password", || password(SERVICE_PASSWORD_CHARS))?;
-    let encode = |byte: u8| if byte.is_ascii_alphanumeric() { char::from(byte).into() } else { format!("%{byte:02X}") };
-    let password: String = password.bytes().map(encode).collect();
+    let password = utf8_percent_encode(&password, NON_ALPHANUMERIC);
     set(data, "uri", format!("postgres://postgres:{password}@{host}/postgres?sslmode=disable"));
     Ok(())
 }

@@ -80,12 +80,6 @@ fn peers_are_reported_and_only_a_required_one_fails_the_test() {
         check("Idle", "Untested", false).await?;
         // A peer that does not follow this site connects only while its room has occupants.
         releases.kubectl(&["patch", "fpeer/ship", "--type=merge", r#"-p={"spec": {"offersRooms": false}}"#]).await?;
-        check("Idle", "Untested", true).await?;
-
-        let earlier_role = r#"-p=[{"op": "replace", "path": "/rules/1/resources", "value": ["federatedrooms"]}]"#;
-        releases.kubectl(&["patch", "role/chat-test", "--type=json", earlier_role]).await?;
-        let output = test().await?;
-        ensure!(output.ok && output.stdout.contains("The peers are not checked"), "{output:?}");
-        Ok(())
+        check("Idle", "Untested", true).await
     });
 }
