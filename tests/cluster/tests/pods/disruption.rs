@@ -81,7 +81,7 @@ fn standby_takes_over_from_a_disconnected_machine() {
         }
         ensure!(node_of(&pod_with_link(&chat).await?).await? == "node2", "the pod that holds the link is not on node2");
 
-        talk.max_lost = 100;
+        talk.expects_resend_notice = true;
         let gap = talk
             .during("machine disconnected", async {
                 cluster.nodes()?.set_network("node2", "down").await?;
@@ -93,6 +93,7 @@ fn standby_takes_over_from_a_disconnected_machine() {
         // lease has expired, which takes 6 s by default. Allow 2 s more.
         let gap = gap?;
         ensure!(gap < Duration::from_secs(6 + 2), "the room was unavailable for {gap:?}");
+        talk.expects_resend_notice = false;
         talk.during("machine reconnected", async {
             chat.kubectl(&["wait", "node/node2", "--for=condition=Ready", "--timeout=30s"]).await?;
             wait_for_rollout(&chat, "{.spec.replicas}", "2").await

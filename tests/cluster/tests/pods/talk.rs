@@ -1,6 +1,10 @@
 //! Keeps two users chatting during a disruption, and checks what they observe.
 
-use std::{collections::BTreeSet, pin::pin, time::Duration};
+use std::{
+    collections::BTreeSet,
+    pin::pin,
+    time::{Duration, SystemTime},
+};
 
 use anyhow::{Context, Result, ensure};
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
@@ -14,6 +18,8 @@ use super::world::{ROOM, World, XMPP_TIMEOUT};
 
 /// A PostgreSQL pod, a MucService with two replicas, and a room.
 pub const SITE: &str = include_str!("site.yaml");
+
+const SECONDS_PER_DAY: u64 = 24 * 60 * 60;
 
 /// Sleeps. Use it as the `change` of [`Conversation::during`] to chat without a disruption.
 pub async fn pause(seconds: u64) -> Result<()> {
@@ -29,6 +35,8 @@ pub struct Conversation {
     /// How many of Alice's messages may be lost silently, which means that she receives neither the room's reflection
     /// nor an error. Such losses occur because an XMPP server does not resend data after the receiving host fails.
     pub max_lost: usize,
+    /// Whether the room must tell both users which period to send again. The messages of that period are not lost silently.
+    pub expects_resend_notice: bool,
     /// How many may get an error. The default is three seconds' worth. Messages are refused while the rooms move between
     /// pods, because the new pod can connect to the XMPP server only after the old pod has closed its component
     /// connection.
@@ -52,7 +60,15 @@ impl Conversation {
         let (mut alice, mut bob) = (alice_world.login("alice").await?, bob_world.login("bob").await?);
         alice.join(room, "Alice", XMPP_TIMEOUT).await?;
         bob.join(bob_room, "Bob", XMPP_TIMEOUT).await?;
-        Ok(Self { alice, bob, room: room.to_owned(), max_lost: 0, max_refused: 30, reflected: Vec::new() })
+        Ok(Self {
+            alice,
+            bob,
+            room: room.to_owned(),
+            max_lost: 0,
+            expects_resend_notice: false,
+            max_refused: 30,
+            reflected: Vec::new(),
+        })
     }
 
     pub async fn end(self) -> Result<()> {
@@ -67,6 +83,7 @@ impl Conversation {
     /// reflected ones in order, and that no occupant left.
     pub async fn during(&mut self, label: &str, change: impl Future<Output = Result<()>>) -> Result<Duration> {
         let (begin, mut sent, mut end) = (Instant::now(), Vec::new(), None);
+        let mut sent_at = Vec::new();
         let mut change = pin!(change);
         let mut tick = interval(Duration::from_millis(100));
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -80,6 +97,7 @@ impl Conversation {
                     let id = self.alice.fresh_id();
                     let room = &self.room;
                     let text = format!("<message to='{room}' type='groupchat' id='{id}'><body>{id}</body></message>");
+                    sent_at.push(SystemTime::UNIX_EPOCH.elapsed()?.as_secs());
                     self.alice.send(&text).await?;
                     sent.push(id);
                 }
@@ -87,6 +105,7 @@ impl Conversation {
         }
         let (alice, bob, may_lose) = (&mut self.alice, &mut self.bob, self.max_lost);
         let (mut to_alice, mut to_bob): (Vec<Arrival>, Vec<Arrival>) = (Vec::new(), Vec::new());
+        let expects_notice = self.expects_resend_notice;
         let sent_ids = |refused: bool, all: &[Arrival]| -> Vec<String> {
             let messages = all.iter().map(|arrival| &arrival.stanza).filter(|stanza| stanza.name() == "message");
             let ids = messages.filter(|stanza| (stanza.attr("type") == Some("error")) == refused);
@@ -99,10 +118,21 @@ impl Conversation {
             to_alice.extend(alice.inbox().take());
             to_bob.extend(bob.inbox().take());
             let reflected: BTreeSet<String> = sent_ids(false, &to_alice).into_iter().collect();
-            let missing =
-                sent.len() - reflected.iter().chain(&sent_ids(true, &to_alice)).collect::<BTreeSet<_>>().len();
-            let enough = missing == 0 || missing <= may_lose && sent.last().is_some_and(|id| reflected.contains(id));
-            ensure!(enough, "{label}: {missing} of {} messages were neither reflected nor refused", sent.len());
+            let refused = sent_ids(true, &to_alice);
+            let unanswered =
+                sent.iter().zip(&sent_at).filter(|(id, _)| !reflected.contains(*id) && !refused.contains(id));
+            let mut lost_at: Vec<u64> = unanswered.map(|(_, time)| *time).collect();
+            let has_recovered = lost_at.is_empty() || sent.last().is_some_and(|id| reflected.contains(id));
+            if expects_notice {
+                let periods = resend_periods(&to_alice);
+                ensure!(!periods.is_empty() && periods == resend_periods(&to_bob), "{label}: a user got no notice");
+                lost_at.retain(|time| !periods.iter().any(|period| period.contains(*time)));
+            }
+            ensure!(
+                has_recovered && lost_at.len() <= may_lose,
+                "{label}: of {} messages, those sent at {lost_at:?} got no reflection, error or notice",
+                sent.len()
+            );
             let received_by_bob: BTreeSet<String> = sent_ids(false, &to_bob).into_iter().collect();
             ensure!(
                 received_by_bob == reflected,
@@ -129,7 +159,7 @@ impl Conversation {
         let [unique, answered] =
             [&refused[..0], &refused[..]].map(|more| reflected.iter().chain(more).collect::<BTreeSet<_>>());
         figure!(
-            "{label}: {:.0} s, {} sent, {} refused, {} lost silently, {} duplicated, longest gap {:.1} s",
+            "{label}: {:.0} s, {} sent, {} refused, {} unanswered, {} duplicated, longest gap {:.1} s",
             begin.elapsed().as_secs_f64(),
             sent.len(),
             refused.len(),
@@ -144,4 +174,38 @@ impl Conversation {
         self.reflected.extend(reflected);
         Ok(gap)
     }
+}
+
+/// A period that a notice names, in seconds since midnight UTC.
+#[derive(PartialEq)]
+struct Period {
+    start: u64,
+    end: u64,
+}
+
+impl Period {
+    /// Reads the two times of day in `text`, as its readers would.
+    fn parse(text: &str) -> Option<Self> {
+        let seconds =
+            |time: &str| time.split(':').try_fold(0_u64, |sum, part| Some(sum * 60 + part.parse::<u64>().ok()?));
+        let mut times = text.split(' ').filter(|word| word.contains(':')).map(seconds);
+        Some(Self { start: times.next()??, end: times.next()?? })
+    }
+
+    /// Whether the whole second that begins at `unix_time` lies within the period, which may span midnight.
+    fn contains(&self, unix_time: u64) -> bool {
+        let since_start = |time: u64| (time + SECONDS_PER_DAY - self.start) % SECONDS_PER_DAY;
+        since_start(unix_time) < since_start(self.end)
+    }
+}
+
+/// The periods whose messages the room has asked a user to send again.
+fn resend_periods(arrivals: &[Arrival]) -> Vec<Period> {
+    let stanzas = arrivals.iter().map(|arrival| &arrival.stanza);
+    stanzas
+        .filter(|stanza| {
+            stanza.children().any(|child| child.name() == "notice" && child.attr("type") == Some("resend"))
+        })
+        .filter_map(|stanza| Period::parse(&stanza.children().find(|child| child.name() == "body")?.text()))
+        .collect()
 }
