@@ -1,5 +1,5 @@
-{{- /* Templates for a site whose nodes serve the users themselves. After `helm upgrade --reuse-values` from a release that predates
-them, the `clients` values are absent, so every default is repeated here. */}}
+{{- /* Templates for a site whose nodes serve the users themselves. Values that `helm upgrade --reuse-values` carries over may
+lack `clients`, so every default is repeated here. */}}
 
 {{- /* Whether the nodes serve direct clients. Without clients.enabled, they do unless the values choose an XMPP server. */}}
 {{- define "site.hasClients" -}}

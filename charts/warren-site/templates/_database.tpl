@@ -1,5 +1,5 @@
-{{- /* The settings of the scheduled dumps, or nothing if they are off. `helm upgrade --reuse-values` from an earlier release omits
-the defaults, so they are repeated here. */}}
+{{- /* The settings of the scheduled dumps, or nothing if they are off. Values that `helm upgrade --reuse-values` carries over
+may lack the defaults, so they are repeated here. */}}
 {{- define "site.backup" }}
 {{- $values := .Values.backup | default dict }}
 {{- if $values.claimName }}

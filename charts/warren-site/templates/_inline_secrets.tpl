@@ -1,6 +1,7 @@
 {{- /* Whether Helm generates the Secrets itself, instead of the hook Job. This chart gets its nodes' image from the operator, so
 image.registry may be unset even though the default registry has no images. The Job could then never start. Helm can take its place
-only if it can read the cluster, and if the Secrets are missing or belong to the release. Arguments: as for "warren.secrets". */}}
+only if it can read the cluster, and if the Secrets are missing or belong to the release. Secrets that belong to the release stay in it
+with any registry, because Helm 3 cannot roll back to a revision whose objects it has left behind. Arguments: as for "warren.secrets". */}}
 {{- define "site.generatesSecretsInline" -}}
 {{- $root := .root }}
 {{- $names := list }}
@@ -13,18 +14,22 @@ only if it can read the cluster, and if the Secrets are missing or belong to the
 {{- with .database }}
 {{- $names = append $names . }}
 {{- end }}
-{{- $inline := and $names (dig "generate" true ($root.Values.secrets | default dict)) (eq $root.Values.image.registry "localhost") }}
-{{- /* With access to a cluster, even an empty list has fields. */}}
-{{- $inline = and $inline (lookup "v1" "Secret" $root.Release.Namespace "") }}
+{{- $owned := 0 }}
+{{- $foreign := 0 }}
+{{- if and $names (dig "generate" true ($root.Values.secrets | default dict)) }}
 {{- range $names }}
 {{- with lookup "v1" "Secret" $root.Release.Namespace . }}
 {{- $annotations := .metadata.annotations | default dict }}
-{{- if or (ne (get $annotations "meta.helm.sh/release-name") $root.Release.Name) (hasKey $annotations "warren.chat/generated") }}
-{{- $inline = false }}
+{{- if and (eq (get $annotations "meta.helm.sh/release-name") $root.Release.Name) (not (hasKey $annotations "warren.chat/generated")) }}
+{{- $owned = add1 $owned }}
+{{- else }}
+{{- $foreign = add1 $foreign }}
 {{- end }}
 {{- end }}
 {{- end }}
-{{- if $inline }}true{{ end }}
+{{- /* With access to a cluster, even an empty list has fields. */}}
+{{- if and (not $foreign) (or $owned (and (eq $root.Values.image.registry "localhost") (lookup "v1" "Secret" $root.Release.Namespace ""))) }}true{{ end }}
+{{- end }}
 {{- end }}
 
 {{- /* Adds the domain, the kind of database and a self-signed certificate to a Secret's `data`. Arguments: `data`, `domain` and
@@ -78,7 +83,7 @@ only if it can read the cluster, and if the Secrets are missing or belong to the
 {{- with .database }}
 {{- $known := (lookup "v1" "Secret" $root.Release.Namespace .).data | default dict }}
 {{- $password := get $known "password" | b64dec | default (randAlphaNum 32) }}
-{{- $uri := printf "postgres://postgres:%s@%s/postgres?sslmode=disable" $password . }}
+{{- $uri := printf "postgres://postgres:%s@%s/postgres?sslmode=disable" (urlquery $password | replace "+" "%20") . }}
 {{- $_ := set $secrets . (dict "password" (b64enc $password) "uri" (b64enc $uri)) }}
 {{- end }}
 {{- range $name, $data := $secrets }}

@@ -1,5 +1,5 @@
-{{- /* Charts up to 0.5.0 ran Prosody if the values omitted server.enabled. This fails if such values may belong to a release that has
-that server, because the render would delete it. Where lookup is unavailable, the hook that generates the Secrets makes the check. */}}
+{{- /* Fails if values that omit server.enabled may belong to a release that has the chart's Prosody, because the render would delete
+it. Where lookup is unavailable, the hook that generates the Secrets makes the check. */}}
 {{- define "site.requireServerChoice" }}
 {{- $server := .Values.server }}
 {{- if kindIs "invalid" $server.enabled }}

@@ -15,6 +15,11 @@ pod
 {{- end }}
 {{- end }}
 
+{{- /* Whether the cluster has Warren's CRDs. They serve both versions, so `helm template --api-versions` may name either. */}}
+{{- define "site.hasOperator" -}}
+{{- if or (.Capabilities.APIVersions.Has "warren.chat/v1") (.Capabilities.APIVersions.Has "warren.chat/v1alpha1") }}true{{ end }}
+{{- end }}
+
 {{- /* The domain of the user accounts. */}}
 {{- define "site.domain" -}}
 {{ (include "site.equalSite" . | fromYaml).domain | default .Values.domain }}
@@ -140,7 +145,7 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- $_ := set $own "podTemplate" . }}
 {{- end }}
 {{- /* Without the operator, the lookup of the existing MucService would fail before rooms.yaml can name the remedy. */}}
-{{- with and (.Capabilities.APIVersions.Has "warren.chat/v1alpha1") (include "site.nodeResources" . | fromYaml) }}
+{{- with and (include "site.hasOperator" .) (include "site.nodeResources" . | fromYaml) }}
 {{- $_ := set $spec "resources" . }}
 {{- end }}
 {{- if and $spec.networking $own.networking }}
@@ -169,28 +174,11 @@ dsnSecretRef: {name: {{ $name }}, key: uri}
 {{- toYaml $spec }}
 {{- end }}
 
-{{- /* Fails if this version of Helm would delete a Warren resource because its apiVersion changes (helm/helm#31768). The resource's
-managedFields record the version that Helm has applied. Argument: (list . OBJECT) */}}
-{{- define "site.checkApiVersion" }}
-{{- $root := index . 0 }}
-{{- $object := index . 1 }}
-{{- $helm := $root.Capabilities.HelmVersion.Version }}
-{{- if and $root.Release.IsUpgrade (regexMatch `^v?4\.(0|1\.0)\b` $helm) (hasPrefix "warren.chat/" (toString $object.apiVersion)) }}
-{{- $live := lookup $object.apiVersion $object.kind ($object.metadata.namespace | default $root.Release.Namespace) $object.metadata.name }}
-{{- range ($live.metadata).managedFields }}
-{{- if and (contains "helm" (toString .manager)) (ne .apiVersion $object.apiVersion) }}
-{{- fail (printf "Helm %s would delete the %s %s, because its apiVersion changes from %s to %s. Use Helm 4.1.1 or later" $helm $object.kind $object.metadata.name .apiVersion $object.apiVersion) }}
-{{- end }}
-{{- end }}
-{{- end }}
-{{- end }}
-
 {{- /* Renders one Warren resource. Argument: (list . "KIND" "NAME" SPEC ANNOTATIONS) */}}
 {{- define "site.object" }}
 {{- $root := index . 0 }}
-{{- include "site.checkApiVersion" (list $root (dict "apiVersion" "warren.chat/v1alpha1" "kind" (index . 1) "metadata" (dict "name" (index . 2)))) }}
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: {{ index . 1 }}
 metadata:
   name: {{ index . 2 | quote }}
@@ -242,7 +230,7 @@ is set if the Secret is part of the release. */}}
 {{- /* The `resources` field of the MucService, unless service.resources is set. */}}
 {{- define "site.nodeResources" -}}
 {{- $arguments := dict "given" (dict "requests" (dict "memory" "128Mi")) "request" "128Mi" "limit" "1Gi" }}
-{{- with (lookup "warren.chat/v1alpha1" "MucService" .Release.Namespace (include "warren.name" .)).spec }}
+{{- with (lookup "warren.chat/v1" "MucService" .Release.Namespace (include "warren.name" .)).spec }}
 {{- $_ := set $arguments "live" (.resources | default dict) }}
 {{- end }}
 {{- $resources := include "warren.resources" $arguments | fromYaml }}

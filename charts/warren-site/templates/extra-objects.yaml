@@ -6,11 +6,8 @@
 {{- end }}
 {{- range $document := regexSplit `(?m)^---` $text -1 }}
 {{- $object := fromYaml $document }}
-{{- if $object.metadata }}
-{{- include "site.checkApiVersion" (list $ $object) }}
-{{- if $common }}
+{{- if and $common $object.metadata }}
 {{- $document = merge $object (dict "metadata" (deepCopy $common)) | toYaml }}
-{{- end }}
 {{- end }}
 ---
 {{ $document }}

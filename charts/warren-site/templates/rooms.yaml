@@ -1,5 +1,11 @@
-{{- if not (.Capabilities.APIVersions.Has "warren.chat/v1alpha1") }}
-{{- fail (print "the Warren operator is not installed in this cluster, or its installation has not finished. Run: helm install warren " "charts/warren" (include "warren.imageFlags" .) " -n warren-system --create-namespace --wait (with helm template, add --api-versions warren.chat/v1alpha1)") }}
+{{- if not (include "site.hasOperator" .) }}
+{{- fail (print "the Warren operator is not installed in this cluster, or its installation has not finished. Run: helm install warren " "charts/warren" (include "warren.imageFlags" .) " -n warren-system --create-namespace --wait (with helm template, add --api-versions warren.chat/v1)") }}
+{{- end }}
+{{- /* See helm/helm#31768. Helm compares the render with its own record of the release, which a template cannot read. The live objects
+do not replace that record, because a failed upgrade changes only them. */}}
+{{- $helm := .Capabilities.HelmVersion.Version }}
+{{- if and .Release.IsUpgrade (regexMatch `^v?4\.(0|1\.0)\b` $helm) }}
+{{- fail (printf "Helm %s deletes a resource whose apiVersion changes, which can destroy a room. Upgrade this release with Helm 4.1.1 or later, or with Helm 3" $helm) }}
 {{- end }}
 {{- $name := include "warren.name" . }}
 {{- $rooms := include "site.rooms" . | fromYaml }}
@@ -23,7 +29,7 @@
 {{- end }}
 {{- /* Maps each FederatedRoom in the namespace to the release that installed it. Empty where lookup is unavailable. */}}
 {{- $owners := dict }}
-{{- range (lookup "warren.chat/v1alpha1" "FederatedRoom" .Release.Namespace "").items }}
+{{- range (lookup "warren.chat/v1" "FederatedRoom" .Release.Namespace "").items }}
 {{- $_ := set $owners .metadata.name (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) }}
 {{- end }}
 {{- range $room, $spec := $rooms }}

@@ -23,16 +23,4 @@
 {{- include "site.inlineSecrets" $parts }}
 {{- else }}
 {{- include "warren.secrets" $parts }}
-{{- with $parts.clients }}
-{{- /* A Secret that Helm has generated stays in the release until the Job has adopted it, so that Helm can roll back. If the Job is
-about to change the accounts, the Secret leaves the release at once, because Helm would restore the old ones. Its resource policy keeps it. */}}
-{{- $data := (lookup "v1" "Secret" $.Release.Namespace .name).data | default dict }}
-{{- $accounts := "" }}
-{{- range .users }}
-{{- $accounts = printf "%s%s:%s\n" $accounts . (get $data (printf "password.%s" .) | b64dec) }}
-{{- end }}
-{{- if eq (b64enc $accounts) (get $data "accounts") }}
-{{- include "warren.releasedSecret" (dict "root" $ "name" .name) }}
-{{- end }}
-{{- end }}
 {{- end }}

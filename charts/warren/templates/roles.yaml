@@ -30,8 +30,15 @@ metadata: {{- toYaml $metadata | nindent 2 }}
 {{- end }}
 {{- range $made }}
 {{- $kind := index . 0 }}
+{{- /* CRDs are cluster-scoped, so a Role grants nothing for them, and a namespace's administrator could not create it. */}}
+{{- $rules := list }}
+{{- range $role.rules }}
+{{- if or (eq $kind "ClusterRole") (not (has "apiextensions.k8s.io" .apiGroups)) }}
+{{- $rules = append $rules . }}
+{{- end }}
+{{- end }}
 {{- include "warren.role" (list $ $kind (index . 1) (index . 2) nil) }}
-rules: {{- toYaml $role.rules | nindent 0 }}
+rules: {{- toYaml $rules | nindent 0 }}
 {{- include "warren.role" (list $ (printf "%sBinding" $kind) (index . 1) (index . 2) nil) }}
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: {{ $kind }}, name: {{ index . 1 | quote }}}
 subjects: {{- toYaml $subjects | nindent 0 }}

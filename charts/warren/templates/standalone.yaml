@@ -20,7 +20,7 @@
 {{- $objects = append $objects (dict "kind" "FederatedRoom" "metadata" (dict "name" $room) "spec" $spec) }}
 {{- end }}
 {{- range $objects }}
-{{- $_ := set . "apiVersion" "warren.chat/v1alpha1" }}
+{{- $_ := set . "apiVersion" "warren.chat/v1" }}
 {{- end }}
 {{- range $secret, $data := $site.secrets }}
 {{- $objects = append $objects (dict "apiVersion" "v1" "kind" "Secret" "metadata" (dict "name" $secret) "stringData" $data) }}

@@ -202,12 +202,20 @@ impl Cluster {
     /// # Errors
     /// Fails if the server does not start or rejects the CRDs.
     pub async fn local() -> Result<Self> {
+        let cluster = Self::local_without_crds().await?;
+        definitions::install(&cluster.kubectl()).await?;
+        Ok(cluster)
+    }
+
+    /// Starts a local API server, for tests that install the CRDs themselves.
+    ///
+    /// # Errors
+    /// Fails if the server does not start.
+    pub async fn local_without_crds() -> Result<Self> {
         let server = ApiServer::start().await?;
         let (admin, programs, files) = (server.admin().to_owned(), Programs::find()?, RunDir::new()?);
         let capabilities = Capability::API_SERVER.into();
-        let cluster = Self { api_server: Some(server), admin, capabilities, programs, files, nodes: None };
-        definitions::install(&cluster.kubectl()).await?;
-        Ok(cluster)
+        Ok(Self { api_server: Some(server), admin, capabilities, programs, files, nodes: None })
     }
 
     /// The local API server, for tests that kill and restart it.

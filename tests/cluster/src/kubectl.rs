@@ -36,6 +36,12 @@ impl Kubectl {
         Self { program, kubeconfig: kubeconfig.to_owned(), home: home.to_owned() }
     }
 
+    /// Runs `program` instead, such as another version of helm.
+    #[must_use]
+    pub fn with_program(self, program: &'static str) -> Self {
+        Self { program, ..self }
+    }
+
     fn name(&self) -> &str {
         self.program.rsplit('/').next().unwrap_or(self.program)
     }

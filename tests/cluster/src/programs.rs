@@ -55,9 +55,21 @@ impl Programs {
 /// # Errors
 /// Fails if they cannot be installed.
 pub fn nightly_tool(name: &str) -> Result<&'static str> {
+    tool("nightly", name)
+}
+
+/// Returns the path of another Helm than [`Programs::helm`]. The first call on a machine installs it.
+///
+/// # Errors
+/// Fails if it cannot be installed.
+pub fn helm_of_version(version: &str) -> Result<&'static str> {
+    tool(&format!("helm-{version}"), "helm")
+}
+
+fn tool(set: &str, name: &str) -> Result<&'static str> {
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/tools");
-    let output = Command::new(script).arg("nightly").output().with_context(|| format!("cannot run {script}"))?;
-    ensure!(output.status.success(), "{script} nightly: {}", String::from_utf8_lossy(&output.stderr));
+    let output = Command::new(script).arg(set).output().with_context(|| format!("cannot run {script}"))?;
+    ensure!(output.status.success(), "{script} {set}: {}", String::from_utf8_lossy(&output.stderr));
     Ok(format!("{}/{name}", String::from_utf8(output.stdout)?.trim_end()).leak())
 }
 

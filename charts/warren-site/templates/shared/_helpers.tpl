@@ -120,7 +120,7 @@ would restart and could starve. `live` holds the `resources` of the existing wor
 {{- include "warren.resources" $arguments }}
 {{- end }}
 
-{{- /* The `resources` of a hook or a test. `helm upgrade --reuse-values` from an earlier release leaves the value unset. */}}
+{{- /* The `resources` of a hook or a test. Values that `helm upgrade --reuse-values` carries over may lack the default. */}}
 {{- define "warren.hookResources" -}}
 {{- $default := dict "requests" (dict "cpu" "10m" "memory" "32Mi") "limits" (dict "cpu" "500m" "memory" "128Mi") }}
 {{- dig "hooks" "resources" $default .Values.AsMap | toJson }}

@@ -16,8 +16,6 @@ server; `clients` (name, domain, users) if it serves direct clients; `database`,
 {{- with $.detectedDatabase }}
 {{- $args = append $args (printf "--detected-database=%s" .) }}
 {{- end }}
-{{- include "warren.releasedSecret" (dict "root" $root "name" $name) }}
-{{- include "warren.releasedSecret" (dict "root" $root "name" (printf "%s-users" $name) "keys" (.users | default list)) }}
 {{- end }}
 {{- with .clients }}
 {{- $secrets = list .name }}
@@ -35,7 +33,6 @@ server; `clients` (name, domain, users) if it serves direct clients; `database`,
 {{- with .database }}
 {{- $secrets = append $secrets . }}
 {{- $args = append $args (printf "--database-secret=%s" .) }}
-{{- include "warren.releasedSecret" (dict "root" $root "name" .) }}
 {{- end }}
 {{- if and $secrets (dig "generate" true ($root.Values.secrets | default dict)) }}
 {{- $name := printf "%s-secrets" (include "warren.name" $root) }}
@@ -48,7 +45,6 @@ server; `clients` (name, domain, users) if it serves direct clients; `database`,
 {{- include "warren.hookRole" (dict "root" $root "name" $name "events" $events "rules" $rules) }}
 {{- $env := list }}
 {{- with include "warren.commonMetadata" $root | fromYaml }}
-{{- /* An image of an earlier release ignores a variable, but would refuse a flag. */}}
 {{- $env = list (dict "name" "WARREN_SECRET_METADATA" "value" (toJson .)) }}
 {{- end }}
 {{- $hook := dict "helm.sh/hook" $events "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" "helm.sh/hook-output-log-policy" "hook-failed" }}
@@ -73,30 +69,5 @@ spec:
       labels: {{- $podLabels | nindent 8 }}
       {{- $podAnnotations }}
     spec: {{- $pod | nindent 6 }}
-{{- end }}
-{{- end }}
-
-{{- /* The charts of release 18bf57b rendered their Secrets, and Helm deletes what an upgrade no longer renders. The Job prevents that
-with an annotation. In case hooks are disabled, and so that Helm can roll back, such a Secret also stays in the release until the Job
-has adopted it. Arguments: `root`, `name`, and optionally the `keys` to keep. */}}
-{{- define "warren.releasedSecret" }}
-{{- $live := lookup "v1" "Secret" .root.Release.Namespace .name }}
-{{- $annotations := dig "metadata" "annotations" dict $live }}
-{{- if and (eq (get $annotations "meta.helm.sh/release-name") .root.Release.Name) (not (hasKey $annotations "warren.chat/generated")) }}
-{{- $data := dict }}
-{{- range $key, $value := $live.data }}
-{{- if or (not (hasKey $ "keys")) (has $key $.keys) }}
-{{- $_ := set $data $key $value }}
-{{- end }}
-{{- end }}
----
-apiVersion: v1
-kind: Secret
-metadata:
-  name: {{ .name }}
-  namespace: {{ .root.Release.Namespace }}
-  labels: {{- merge (dict) ((include "warren.commonMetadata" .root | fromYaml).labels | default dict) ($live.metadata.labels | default dict) | toYaml | nindent 4 }}
-  {{- include "warren.annotations" (list .root 2 (include "warren.keep" . | fromYaml)) }}
-data: {{- toYaml $data | nindent 2 }}
 {{- end }}
 {{- end }}

@@ -22,7 +22,7 @@ fn applying_a_second_render_disturbs_nobody() {
         let (system, mut chat) = (World::new(cluster, "operator").await?, World::new(cluster, "gitops").await?);
         system.install().await?;
         let apply = async |chat: &World| {
-            let template = ["template", "chat", SITE_CHART, "--api-versions=warren.chat/v1alpha1", "--skip-tests"];
+            let template = ["template", "chat", SITE_CHART, "--api-versions=warren.chat/v1", "--skip-tests"];
             chat.apply(&chat.helm(&[&template[..], &["--set", VALUES]].concat()).await?).await?;
             let job = "kubectl wait job -l app.kubernetes.io/instance=chat --for=condition=Complete --timeout=100s";
             chat.shell(job).await.context("the Secrets were not generated")

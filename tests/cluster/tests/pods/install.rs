@@ -15,23 +15,20 @@ use super::world::{self, CHART, ROOM, World, XMPP_TIMEOUT, send_and_confirm, wit
 
 #[test]
 #[ignore = "needs root, containerd and minutes: make cluster-test"]
-fn helm_install_and_its_notes_yield_a_working_room() {
+fn helm_install_and_the_component_example_yield_a_working_room() {
     world::scenario(async |cluster| {
         let system = World::new(cluster, "system").await?;
         let mut chat = World::new(cluster, "chat").await?;
         chat.start_prosody().await?;
 
         let begin = Instant::now();
-        let notes = system.install().await?;
+        system.install().await?;
         figure!("helm install: {:.1} s", begin.elapsed().as_secs_f64());
-        let commands = world::commands(&notes);
-        ensure!(commands.len() == 3, "expected three commands in the notes: {commands:?}");
         let begin = Instant::now();
-        for command in &commands {
-            figure!("{}", chat.shell(command).await?.trim_end());
-        }
+        chat.apply(include_str!("../../../../examples/kubernetes/component.yaml")).await?;
+        chat.shell("kubectl wait froom/lobby --for=condition=Ready --timeout=2m").await?;
         let ready = begin.elapsed();
-        figure!("room Ready after the commands in the notes: {:.1} s", ready.as_secs_f64());
+        figure!("room Ready after kubectl apply: {:.1} s", ready.as_secs_f64());
         ensure!(ready < Duration::from_secs(30), "the room took {ready:?} to become Ready");
 
         let mut alice = chat.login("alice").await?;

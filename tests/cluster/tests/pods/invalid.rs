@@ -71,7 +71,7 @@ fn misconfigured_objects_report_cause_and_remedy() {
                 "FederatedRoom"
             };
             let object =
-                json!({"apiVersion": "warren.chat/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec});
+                json!({"apiVersion": "warren.chat/v1", "kind": kind, "metadata": {"name": name}, "spec": spec});
             chat.apply(&object.to_string()).await?;
         }
         for (kind, name, _, reason, words) in &table {
@@ -92,7 +92,7 @@ fn misconfigured_objects_report_cause_and_remedy() {
         }
         // The API server itself rejects a name that is longer than 63 characters.
         let name = "a".repeat(64);
-        let service = json!({"apiVersion": "warren.chat/v1alpha1", "kind": "MucService", "metadata": {"name": name},
+        let service = json!({"apiVersion": "warren.chat/v1", "kind": "MucService", "metadata": {"name": name},
             "spec": {"domain": "long.example.org", "homeDomains": ["example.org"], "transport": {"s2s": {}}}});
         let refused = chat.apply(&service.to_string()).await;
         ensure!(refused.is_err_and(|error| format!("{error:#}").contains("at most 63 characters")), "{name}");

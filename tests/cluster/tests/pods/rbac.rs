@@ -19,6 +19,7 @@ fn operator_uses_every_granted_permission() {
         let system = World::new(cluster, "operator").await?;
         let chat = World::new(cluster, "rights").await?;
         system.install().await?;
+        repeat_storage_migration(&system).await?;
 
         // The service `chat` has running pods. The pods of the service `other` do not need to start.
         chat.apply(SITE).await?;
@@ -34,13 +35,9 @@ fn operator_uses_every_granted_permission() {
             ("FederatedRoom", "cellar", json!({"serviceRef": {"name": "chat"}})),
         ];
         for (kind, name, spec) in objects {
-            // The operator needs `patch` on each kind only to remove this finalizer of release 83d0614.
-            let metadata = json!({"name": name, "finalizers": ["warren.chat/cleanup"]});
             let object =
-                json!({"apiVersion": "warren.chat/v1alpha1", "kind": kind, "metadata": metadata, "spec": spec});
+                json!({"apiVersion": "warren.chat/v1", "kind": kind, "metadata": {"name": name}, "spec": spec});
             chat.apply(&object.to_string()).await?;
-            wait_for_output(&chat, &["get", kind, name, "-o", "jsonpath={.metadata.finalizers}"], str::is_empty)
-                .await?;
         }
         // Set the certificate's renewal date to the past, so that the operator renews it.
         let certificate = "secret/other-control-tls";
@@ -103,6 +100,16 @@ fn operator_uses_every_granted_permission() {
         system.uninstall().await?;
         system.delete().await
     });
+}
+
+/// Restarts the operator with a CRD whose objects may still be stored in the previous version.
+async fn repeat_storage_migration(system: &World) -> Result<()> {
+    let crd = "crd/federatedrooms.warren.chat";
+    let both = r#"-p={"status": {"storedVersions": ["v1alpha1", "v1"]}}"#;
+    system.kubectl(&["patch", crd, "--subresource=status", "--type=merge", both]).await?;
+    system.kubectl(&["rollout", "restart", "deployment/warren"]).await?;
+    system.kubectl(&["rollout", "status", "deployment/warren", "--timeout=50s"]).await?;
+    system.kubectl(&["wait", crd, "--for=jsonpath={.status.storedVersions[0]}=v1", "--timeout=50s"]).await.map(drop)
 }
 
 async fn wait_for_output(world: &World, args: &[&str], predicate: impl Fn(&str) -> bool) -> Result<()> {

@@ -26,7 +26,7 @@ stringData:
   component: change-me
   database: postgres://postgres:secret@postgres/postgres?sslmode=disable
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {name: chat}
 spec:
@@ -36,7 +36,7 @@ spec:
   store: {postgres: {dsnSecretRef: {name: site, key: database}}}
   replicas: 2
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata: {name: lobby}
 spec: {serviceRef: {name: chat}}

@@ -153,9 +153,7 @@ pub fn site_manifest(chat: &World, replicas: u8, other: &World, uplink: &str) ->
         domain(other),
         other.domain()
     );
-    Ok(format!(
-        "{all}---\napiVersion: warren.chat/v1alpha1\nkind: FederationPeer\nmetadata: {{name: other}}\nspec: {spec}\n"
-    ))
+    Ok(format!("{all}---\napiVersion: warren.chat/v1\nkind: FederationPeer\nmetadata: {{name: other}}\nspec: {spec}\n"))
 }
 
 /// The domain of the MUC service.

@@ -1,4 +1,4 @@
-//! Tests the upgrade from release 0.5.0, whose nodes have another protocol number.
+//! Tests the upgrade from the last release, whose nodes have another protocol number.
 
 mod tenants;
 

@@ -144,11 +144,10 @@ impl World {
         self.shell(&format!("'{}' {args}", plugin.display())).await
     }
 
-    /// Installs the operator as described in docs/install.md, and returns helm's output with the chart's notes. First
-    /// deletes any CRDs that a failed test left behind.
-    pub async fn install(&self) -> Result<String> {
+    /// Installs the operator as described in docs/install.md. First deletes any CRDs that a failed test left behind.
+    pub async fn install(&self) -> Result<()> {
         delete_crds(self.cluster).await?;
-        self.helm(&["install", "warren", CHART, "--wait", "--timeout=50s"]).await
+        self.helm(&["install", "warren", CHART, "--wait", "--timeout=50s"]).await.map(drop)
     }
 
     /// Uninstalls the operator. If the audit log is available, first checks that RBAC denied none of its requests.
@@ -378,21 +377,9 @@ pub fn code_block(page: &'static str, text: &str) -> Result<&'static str> {
     Ok(block.and_then(|block| block.split_once('\n')).with_context(|| format!("the page lacks {text}"))?.1)
 }
 
-/// Extracts the kubectl commands from a chart's notes, including their here-documents.
+/// Extracts the kubectl commands from a chart's notes.
 pub fn commands(notes: &str) -> Vec<String> {
-    let mut commands: Vec<String> = Vec::new();
-    let mut in_heredoc = false;
-    for line in notes.lines() {
-        if in_heredoc {
-            let command = commands.last_mut().expect("a here-document follows a command");
-            command.extend(["\n", line]);
-            in_heredoc = line != "END";
-        } else if line.starts_with("kubectl ") {
-            commands.push(line.to_owned());
-            in_heredoc = line.ends_with("<<'END'");
-        }
-    }
-    commands
+    notes.lines().filter(|line| line.starts_with("kubectl ")).map(str::to_owned).collect()
 }
 
 /// Returns the names of the Warren metrics that occur in `expression`.

@@ -1,7 +1,6 @@
 //! Tests the Helm charts. This file has the helpers that render them.
 
 mod alerts;
-mod api_version;
 mod argo_cd;
 mod backup;
 mod clients;
@@ -20,6 +19,7 @@ mod release;
 mod server;
 mod site;
 mod traefik;
+mod upgrade;
 mod values;
 
 use std::process::{Command, Output};
@@ -32,7 +32,7 @@ const CHART: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/warren");
 const SITE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../charts/warren-site");
 /// This flag and the next three make `helm template` render as if the operator, cert-manager, CloudNativePG or the
 /// Gateway API were installed.
-const OPERATOR: &str = "--api-versions=warren.chat/v1alpha1";
+const OPERATOR: &str = "--api-versions=warren.chat/v1";
 const CERT_MANAGER: &str = "--api-versions=cert-manager.io/v1";
 const CLOUD_NATIVE_PG: &str = "--api-versions=postgresql.cnpg.io/v1";
 const GATEWAY_API: &str = "--api-versions=gateway.networking.k8s.io/v1";

@@ -57,7 +57,7 @@ fn health_checks_tell_faults_from_startup_and_offline_peers() {
     run_longer(EXTRA_TIME, async {
         for (kind, mut status, expected) in cases {
             status.as_object_mut().context("no object")?.entry("observedGeneration").or_insert(json!(2));
-            let resource = json!({"apiVersion": "warren.chat/v1alpha1", "kind": kind,
+            let resource = json!({"apiVersion": "warren.chat/v1", "kind": kind,
                 "metadata": {"name": "chat", "generation": 2}, "spec": {}, "status": status});
             let found = health(&resource.to_string()).await?;
             ensure!(found.starts_with(expected), "{found}: {resource}");

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use super::{
     CERT_MANAGER, DIRECT, GATEWAY_API, OPERATOR, PROSODY, SERVER, SITE, STANDALONE, find,
-    lifecycle::{REGISTRY, released},
+    lifecycle::{oldest, released},
     release::{Releases, scenario},
     render, site, try_render,
 };
@@ -235,11 +235,15 @@ fn helm_and_the_job_keep_each_others_passwords() {
         );
         let (first, accounts) = clients_secret(&releases).await?;
         let alice = accounts.lines().next().filter(|line| line.starts_with("alice:")).context("alice is missing")?;
-        // Helm makes the first change, the Job adopts the Secret with the second, and makes the third alone.
-        let unchanged = "--set=replicas=2";
-        for (registry, user) in [(unchanged, "carol"), (REGISTRY, "dave"), (REGISTRY, "erin")] {
+        // Helm makes the first change. The Job of a render without the cluster adopts the Secret with the second.
+        for (user, is_rendered) in [("carol", false), ("dave", true), ("erin", false)] {
             let users = format!("--set=clients.users={{alice,{user}}}");
-            releases.helm(&["upgrade", "chat", SITE, "--reuse-values", registry, &users]).await?;
+            if is_rendered {
+                releases.apply(&releases.template(SITE, &["-s", "templates/secrets.yaml", &users]).await?).await?;
+                releases.run_jobs().await?;
+            } else {
+                releases.helm(&["upgrade", "chat", SITE, "--reuse-values", &users]).await?;
+            }
             let (secret, accounts) = clients_secret(&releases).await?;
             let password = secret[format!("password.{user}")].as_str().context("there is no password")?;
             assert_eq!(
@@ -257,7 +261,7 @@ fn helm_and_the_job_keep_each_others_passwords() {
 fn released_site_can_replace_prosody_with_reused_values() {
     scenario(async |cluster| {
         let releases = Releases::new(cluster).await?;
-        releases.helm(&["install", "chat", &released("warren-site")]).await?;
+        releases.helm(&["install", "chat", &oldest("warren-site")]).await?;
         let before = releases.secrets().await?;
         releases.helm(&["upgrade", "chat", SITE, "--reuse-values", "--set", DIRECT]).await?;
         let all = releases.list("statefulsets,mucs").await?;

@@ -17,7 +17,7 @@ const KINDS: [(&str, &str); 8] = [
     ("PriorityClass", "scheduling.k8s.io/v1"),
     ("FederationPeer", "warren.chat/v1"),
     ("FederatedRoom", "warren.chat/v1"),
-    ("MucService", "warren.chat/v1alpha1"),
+    ("MucService", "warren.chat/v1"),
 ];
 
 /// The kind that a string names, according to the first sentence of its description.

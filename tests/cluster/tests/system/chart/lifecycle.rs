@@ -15,22 +15,28 @@ use super::{
 /// them.
 pub(super) const REGISTRY: &str = "--set=image.registry=registry.test";
 
+/// A chart of the last release.
 pub(super) fn released(chart: &str) -> String {
+    format!("{REPOSITORY}/tests/releases/1f3afb71/charts/{chart}-0.5.0.tgz")
+}
+
+/// A chart of the first release that had charts. They rendered their Secrets.
+pub(super) fn oldest(chart: &str) -> String {
     format!("{REPOSITORY}/tests/releases/18bf57b/charts/{chart}-0.1.0.tgz")
 }
 
 #[test]
-fn upgrades_from_the_last_release_keep_the_secrets() {
+fn upgrades_from_the_oldest_chart_keep_the_secrets() {
     scenario(async |cluster| {
         let releases = Releases::new(cluster).await?;
-        releases.helm(&["install", "chat", &released("warren-site")]).await?;
+        releases.helm(&["install", "chat", &oldest("warren-site")]).await?;
         let before = releases.secrets().await?;
         ensure!(before.as_object().is_some_and(|all| all.len() == 3), "{before}");
-        // The upgrade's hook Job adds one key, which records the kind of database: "pod", in Base64.
+        // The upgrade adds one key, which records the kind of database: "pod", in Base64.
         let mut expected = before.clone();
         expected["chat-server"]["database"] = "cG9k".into();
         for step in [
-            &["upgrade", "chat", SITE, "--reuse-values"][..],
+            &["upgrade", "chat", SITE, "--reuse-values", REGISTRY, "--no-hooks"][..],
             &["upgrade", "chat", SITE, "--reset-values", "--set", PROSODY],
         ] {
             releases.helm(step).await?;
@@ -48,11 +54,10 @@ fn upgrades_from_the_last_release_keep_the_secrets() {
 }
 
 #[test]
-fn upgrades_from_the_last_release_0bb0108a_keep_the_accounts_and_the_database() {
+fn upgrades_from_the_last_release_keep_the_accounts_and_the_database() {
     scenario(async |cluster| {
         let releases = Releases::new(cluster).await?;
-        let chart = format!("{REPOSITORY}/tests/releases/0bb0108a/charts/warren-site-0.4.0.tgz");
-        releases.helm(&["install", "chat", &chart, REGISTRY, "--set", DIRECT]).await?;
+        releases.helm(&["install", "chat", &released("warren-site"), REGISTRY, "--set", DIRECT]).await?;
         let before = releases.secrets().await?;
         ensure!(before["chat-clients"].is_object() && before["chat-database"]["uri"].is_string(), "{before}");
         for step in [&["upgrade", "chat", SITE, "--reset-then-reuse-values"][..], &["rollback", "chat"]] {
@@ -70,39 +75,35 @@ fn upgrades_from_the_last_release_0bb0108a_keep_the_accounts_and_the_database() 
 }
 
 #[test]
-fn a_site_without_a_registry_needs_no_hook_and_can_adopt_it_later() {
+fn a_release_keeps_the_generator_of_its_secrets_when_the_registry_changes() {
     scenario(async |cluster| {
-        let releases = Releases::new(cluster).await?;
-        releases.helm(&["install", "chat", SITE, "--set", PROSODY]).await?;
-        let before = releases.secrets().await?;
-        ensure!(before["chat-server-users"]["alice"].is_string() && before["chat-database"]["uri"].is_string());
-        for (values, has_job) in [("--reset-values", false), (REGISTRY, true), ("--reset-values", true)] {
-            releases.helm(&["upgrade", "chat", SITE, values, "--set", PROSODY]).await?;
-            assert_eq!(releases.helm(&["get", "hooks", "chat"]).await?.contains("kind: Job"), has_job, "{values}");
-            assert_eq!(releases.secrets().await?, before, "{values}");
+        for (first, second) in [("--set=image.registry=localhost", REGISTRY), (REGISTRY, "--reset-values")] {
+            let releases = Releases::new(cluster).await?;
+            releases.helm(&["install", "chat", SITE, first, "--set", PROSODY]).await?;
+            let before = releases.secrets().await?;
+            ensure!(before["chat-server-users"]["alice"].is_string() && before["chat-database"]["uri"].is_string());
+            for step in [&["upgrade", "chat", SITE, second, "--set", PROSODY][..], &["rollback", "chat"]] {
+                releases.helm(step).await?;
+                let has_job = releases.helm(&["get", "hooks", "chat"]).await?.contains("kind: Job");
+                assert_eq!(has_job, first == REGISTRY, "{step:?}");
+                assert_eq!(releases.secrets().await?, before, "{step:?}");
+            }
         }
         Ok(())
     });
 }
 
 #[test]
-fn a_standalone_release_keeps_its_secrets_without_hooks_and_in_a_rollback() {
+fn a_standalone_release_of_the_oldest_chart_keeps_its_secrets() {
     scenario(async |cluster| {
         let releases = Releases::new(cluster).await?;
         let set = format!("{STANDALONE},{SERVER}");
-        releases.helm(&["install", "chat", &released("warren"), "--set", &set]).await?;
+        releases.helm(&["install", "chat", &oldest("warren"), "--set", &set]).await?;
         let before = releases.secrets().await?;
-        for step in [
-            &["upgrade", "chat", CHART, "--set", &set, "--no-hooks"][..],
-            &["rollback", "chat"],
-            &["upgrade", "chat", CHART, "--set", &set],
-            &["upgrade", "chat", CHART, "--set", &set],
-        ] {
-            releases.helm(step).await?;
-            let after = releases.secrets().await?;
-            for name in ["chat-server", "chat-server-users"] {
-                ensure!(before[name].is_object() && after[name] == before[name], "{name} changed in {step:?}");
-            }
+        releases.helm(&["upgrade", "chat", CHART, "--set", &set]).await?;
+        let after = releases.secrets().await?;
+        for name in ["chat-server", "chat-server-users"] {
+            ensure!(before[name].is_object() && after[name] == before[name], "{name} has changed");
         }
         let manifest = releases.helm(&["get", "manifest", "chat"]).await?;
         ensure!(!manifest.contains("component.yaml: "), "the release still contains the generated Secret");
@@ -152,7 +153,7 @@ fn an_upgrade_on_cloudnativepg_1_27_needs_no_value_for_the_quorum() {
             releases.apply(&definition.to_string()).await?;
         }
         releases.kubectl(&["wait", "crd", "--all", "--for=condition=Established"]).await?;
-        releases.helm(&["install", "chat", &released("warren-site")]).await?;
+        releases.helm(&["install", "chat", &oldest("warren-site")]).await?;
         releases.helm(&["upgrade", "chat", SITE, "--set", PROSODY]).await?;
         let database = &releases.list("clusters.postgresql.cnpg.io").await?["Cluster chat-database"];
         assert_eq!(database["metadata"]["annotations"]["alpha.cnpg.io/failoverQuorum"], "true");
@@ -231,7 +232,7 @@ fn helm_test_without_an_account_fails_until_the_site_is_ready() {
         let output = test().await?;
         ensure!(output.ok && output.stdout.contains("rooms.example.org is ready"), "{output:?}");
 
-        for (reason, passes) in [("PeerUnreachable", true), ("LoginProviderFailing", false)] {
+        for (reason, passes) in [("PeerUnreachable", true), ("UpgradeNeeded", true), ("LoginProviderFailing", false)] {
             let problem = json!({"reason": reason, "severity": "Error", "subject": "a", "message": "cause"});
             releases.set_status("mucs/chat", &json!({"problems": [problem]})).await?;
             let output = test().await?;

@@ -23,10 +23,14 @@ fn crds_and_roles_match_the_generated_files() {
     assert_eq!(&find("ClusterRole warren-system:warren")["rules"], cluster_rules);
     assert_eq!(&find("Role warren-lease")["rules"], rules("Role warren-operator-lease"));
 
-    // With `namespaces`, the operator gets the same rules in a Role per namespace, and no ClusterRole.
+    // With `namespaces`, the operator gets the same rules in a Role per namespace, except those for the CRDs, and no
+    // ClusterRole.
+    let namespaced_rules = cluster_rules.as_array().expect("a list").iter();
+    let namespaced_rules: Value =
+        namespaced_rules.filter(|rule| rule["apiGroups"][0] != "apiextensions.k8s.io").cloned().collect();
     let namespaced = objects(&render(&["namespaces={a,b}", "rbac.aggregate=false"]));
     let roles: Vec<_> =
-        namespaced.iter().filter(|(_, object)| &object["rules"] == cluster_rules).map(|(_, object)| object).collect();
+        namespaced.iter().filter(|(_, object)| object["rules"] == namespaced_rules).map(|(_, object)| object).collect();
     assert_eq!(
         roles.iter().map(|role| role["metadata"]["namespace"].as_str()).collect::<Vec<_>>(),
         [Some("a"), Some("b")]
