@@ -15,7 +15,7 @@ const equalSites = [
   { name: "west", roomDomain: "rooms.west.test", url: "https://chat.west.test" },
   { name: "north", roomDomain: "rooms.north.test", url: null },
 ];
-const account = { jid: "me@example", nick: "me", roomDomain: "rooms.example", equalSites };
+const account = { jid: "me@example", accountId: "me", nick: "me", roomDomain: "rooms.example", equalSites };
 
 async function sharedWith(domain: string) {
   const joined = await inRoom();

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Failure } from "../src/xmpp/link";
 import * as ns from "../src/xmpp/ns";
 import { attr } from "../src/xmpp/stanza";
 import { inRoom, presence, ROOM, settle } from "./support";
@@ -44,15 +43,4 @@ test("a private message follows the person, and not an outdated nickname", async
   const recipients = link.sent.filter((stanza) => stanza.is("message")).map((stanza) => attr(stanza, "to"));
   assert.deepEqual(recipients, [`${ROOM}/Robert`]);
   assert.equal(chat.failed.length, 1);
-});
-
-test("a room on a node of an earlier release is listed from its presences", async () => {
-  const { link, room } = await inRoom();
-  link.deliver(presence("bob"));
-  link.respond = () => {
-    throw new Failure("service-unavailable");
-  };
-  await room.members.follow([]);
-  assert.equal(room.members.total, 2);
-  assert.equal((await room.members.list("bo", 50)).people[0]?.nick, "bob");
 });

@@ -25,9 +25,10 @@ test("the capabilities hash matches the features", () => {
 });
 
 test("the offsets of replies and mentions count code points", () => {
-  const content = textContent(ROOM, { text: "🎉 @bob", mentions: ["bob"], reply: { id: "1", nick: "🐇" } });
+  const references = [{ uri: "xmpp:bob@example", start: 3, end: 7 }];
+  const content = textContent(ROOM, { text: "🎉 @bob", references, reply: { id: "1", nick: "🐇" } });
   const stanza = parse(groupchat("2", "me", content.join("")));
-  assert.equal(attr(stanza.getChild("reference"), "begin"), "6");
+  assert.equal(attr(stanza.getChild("reference"), "begin"), "5");
   assert.equal(parseEntry(stanza, 0).text, "🎉 @bob");
 });
 

@@ -98,7 +98,7 @@ export function groupchat(id: string, nick: string, content: string) {
 export async function inRoom(backend = memory(), codes?: number[]) {
   const link = new FakeLink();
   const files = new FakeFiles();
-  const account = { jid: "me@example", nick: "me", roomDomain: "rooms.example" };
+  const account = { jid: "me@example", accountId: "me", nick: "me", roomDomain: "rooms.example" };
   const client = new Client(link, account, new Store(backend, "me"), new Store(undefined, "me"), files);
   await client.onOnline();
   await Promise.all([client.join({ jid: ROOM }), link.acceptJoin(codes)]);

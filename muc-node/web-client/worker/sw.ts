@@ -46,9 +46,7 @@ self.addEventListener("push", (event) => event.waitUntil(showPush(event.data?.js
 self.addEventListener("pushsubscriptionchange", (event) => event.waitUntil(renewSubscription(self.registration)));
 self.addEventListener("notificationclick", (event) => {
   event.notification.close();
-  const { data } = event.notification;
-  // The page of an earlier release supplies a URL fragment.
-  event.waitUntil(openRoute(typeof data === "string" ? Object.fromEntries(new URLSearchParams(data.slice(1))) : data));
+  event.waitUntil(openRoute(event.notification.data));
 });
 
 self.addEventListener("fetch", (event) => {

@@ -93,14 +93,13 @@ export async function identify(): Promise<{ account: Account; session?: Session 
 export function openStores(account: Account) {
   if (!account.cache) clearStorage();
   const open = (name: Parameters<typeof storage>[0]) =>
-    new Store(account.cache ? storage(name) : undefined, account.accountId ?? "");
+    new Store(account.cache ? storage(name) : undefined, account.accountId);
   const store = open("localStorage");
   store.set(ACCOUNT_KEY, account);
   return { store, tabStore: open("sessionStorage") };
 }
 
-/** A node of an earlier release names neither `accountId` nor `cache`, which must not count as a change. */
-function needsReload(old: Account, { jid, accountId = old.accountId, cache = old.cache }: Account) {
+function needsReload(old: Account, { jid, accountId, cache }: Account) {
   return jid !== old.jid || accountId !== old.accountId || cache !== old.cache;
 }
 

@@ -16,11 +16,11 @@ export interface EqualSite {
 /** The response of `/session`, without the password. */
 export interface Account {
   jid: string;
-  /** The name as the user has spelled it. A node of an earlier release omits it. */
+  /** The name as the user has spelled it. An account from the cache may lack it. */
   name?: string;
   nick: string;
   roomDomain: string;
-  accountId?: string;
+  accountId: string;
   invitedTo?: string | null;
   cache?: boolean;
   people?: boolean;

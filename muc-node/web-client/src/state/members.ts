@@ -1,6 +1,6 @@
 // The people of a room. The room sends no presences of others, so the client requests the people that it shows.
 import { matches } from "../text/format";
-import { failedWith, ignoreFailure } from "../xmpp/link";
+import { ignoreFailure } from "../xmpp/link";
 import { fetchMembers, MAX_PAGE_PEOPLE, type Member, type MemberQuery } from "../xmpp/members";
 import type { Context } from "./context";
 import type { Occupancy } from "./occupancy";
@@ -99,18 +99,12 @@ export class Members {
     return (await this.list(text, MAX_SEARCH_RESULTS).catch(ignoreFailure))?.people ?? this.#known(text);
   }
 
-  #known(search = ""): Member[] {
+  #known(search: string): Member[] {
     return [...this.occupancy.occupants.values()].filter(({ nick }) => matches(nick, search));
   }
 
   async #fetch(query: MemberQuery) {
-    const { people, more, ...counts } = await fetchMembers(this.context.link, this.room, query).catch(
-      (error: unknown) => {
-        if (!failedWith(error, "service-unavailable")) throw error;
-        // During an upgrade, the room may be on a node that lacks the request, and sends all presences instead.
-        return { people: this.#known(query.search), more: false, present: this.occupancy.occupants.size };
-      },
-    );
+    const { people, more, ...counts } = await fetchMembers(this.context.link, this.room, query);
     Object.assign(this, counts);
     this.context.changed();
     return { people, more };

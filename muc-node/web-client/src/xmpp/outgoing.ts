@@ -1,6 +1,5 @@
 // Builds the messages that the user sends.
 import { t } from "../text/catalogue";
-import { wordOffsets } from "../text/words";
 import * as ns from "./ns";
 import { type Element, xml } from "./stanza";
 
@@ -14,8 +13,6 @@ export interface Reference {
 export interface Draft {
   text: string;
   references?: Reference[];
-  /** The nicknames that the text mentions, in an unsent draft of release 0.2.0. */
-  mentions?: string[];
   /** The `id` attribute of the message that this one corrects. */
   replaces?: string;
   reply?: { id: string; nick: string; uri?: string };
@@ -38,7 +35,7 @@ export function message(type: "groupchat" | "chat", to: string, id: string, cont
 
 /** The result depends only on the arguments, because a room recognises a repeat by its content. */
 export function textContent(room: string, draft: Draft) {
-  const { text, references = [], mentions = [], replaces, reply, urgent, files = [] } = draft;
+  const { text, references = [], replaces, reply, urgent, files = [] } = draft;
   // The fallback names the author and quotes nothing, because a quotation would outlive the deletion of its original.
   // Before the bare link to a file, it would keep other clients from showing the file.
   const prefix = reply?.nick && text ? `${reply.nick}: ` : "";
@@ -60,10 +57,6 @@ export function textContent(room: string, draft: Draft) {
   // Another person may have the author's nickname by now.
   if (reply?.uri) refer(reply.uri, "", prefix && reply.nick);
   for (const { uri, start, end } of references) refer(uri, prefix + text.slice(0, start), text.slice(start, end));
-  for (const nick of mentions) {
-    const [start] = wordOffsets(text.toLowerCase(), nick.toLowerCase());
-    refer(`xmpp:${room}/${encodeURIComponent(nick)}`, prefix + text.slice(0, start), nick);
-  }
   return content;
 }
 
