@@ -8,7 +8,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jid::{BareJid, Jid};
 use warren_model::GUEST_PREFIX;
-use warren_model::conversation::is_conversation;
 use warren_model::notification::Notification;
 use warren_model::people::{List, Lookup, Names, People, clean_name};
 use warren_room::search::fold_name;
@@ -89,10 +88,9 @@ impl Accounts {
         self.0.host.people().await
     }
 
-    /// Adds the user name to the author of a private conversation's notification, if another account has that name.
+    /// Adds the user name to the author of a notification, if another account has that name.
     pub(super) async fn tell_author_apart(&self, notification: Arc<Notification>) -> Result<Arc<Notification>> {
-        // A room may be anonymous, and its nicks are unique.
-        let Some(sender) = notification.sender.as_ref().filter(|_| is_conversation(&notification.room)) else {
+        let Some(sender) = notification.sender.as_ref().filter(|_| !notification.is_anonymous) else {
             return Ok(notification);
         };
         let people = self.people().await;

@@ -135,11 +135,13 @@ impl Accounts {
         let read_by = Instant::now() + READING_DELAY;
         // After a restart, a room can repeat a notification before the accounts have the configuration.
         drop(self.0.settings.clone().wait_for(Option::is_some).await);
-        let notification = self.tell_author_apart(notification).await?;
         let is_new = notification.attempt == 1 && notification.id.is_some();
         let (occupants, others): (Vec<_>, Vec<_>) =
             recipients.into_iter().partition(|(user, _)| is_new && present.contains(user));
-        let notifications = [vec![notification], earlier].concat();
+        let mut notifications = Vec::new();
+        for notification in [notification].into_iter().chain(earlier) {
+            notifications.push(self.tell_author_apart(notification).await?);
+        }
         self.push_to(&notifications, others, Self::admit_page).await?;
         if !occupants.is_empty() {
             sleep_until(read_by).await;

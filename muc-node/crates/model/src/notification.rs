@@ -19,8 +19,10 @@ pub struct Notification {
     pub id: Option<Box<str>>,
     /// The author's nick, followed by the site's name if the author is on another site.
     pub author: String,
-    /// The author's account, by which pages are limited. No push contains it.
+    /// The author's account, by which pages are limited and namesakes are told apart.
     pub sender: Option<BareJid>,
+    /// Whether the room conceals the author's account from the recipients.
+    pub is_anonymous: bool,
     /// The start of the current text, as the room shows it.
     pub text: String,
     /// Whether the message is for one person.
@@ -44,6 +46,7 @@ impl Notification {
             id: None,
             author: String::new(),
             sender: None,
+            is_anonymous: false,
             text: String::new(),
             is_private: false,
             is_urgent: false,

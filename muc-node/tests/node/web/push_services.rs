@@ -5,6 +5,7 @@ use std::time::Duration;
 use anyhow::ensure;
 use serde_json::{Value, json};
 use tokio::time::Instant;
+use warren_testkit::direct::DirectClient;
 use warren_testkit::push::{PushService, Response};
 use warren_testkit::site::SERVICE_FILE;
 
@@ -186,17 +187,43 @@ async fn origin_that_is_no_longer_listed_gets_no_request() {
     assert!(service.next_within(Duration::ZERO).await.is_none());
 }
 
+/// Logs in as Mallory, who has taken Bob's name.
+async fn namesake(push: &PushSite) -> DirectClient {
+    let mut cookie = String::new();
+    for user in ["bob", "mallory"] {
+        cookie = push.site.add_account(user).await;
+        submit(push.site.addr, "/account", &cookie, "name=Bob").await;
+    }
+    client::connect_session(push.site.addr, &cookie).await
+}
+
+#[tokio::test]
+async fn notification_of_a_room_tells_namesakes_apart_unless_the_room_is_anonymous() {
+    let service = PushService::start().await;
+    let push = PushSite::with_browser(&service, "").await;
+    let mut mallory = namesake(&push).await;
+    for (name, whois, author) in [("open", "anyone", "Bob · mallory"), ("anonymous", "moderators", "Bob")] {
+        let room = format!("{name}@rooms.example.test");
+        mallory.join(&room, "Bob").await.unwrap();
+        let configuration = format!(
+            "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
+             <field var='muc#roomconfig_whois'><value>{whois}</value></field></x></query>"
+        );
+        let membership = "<query xmlns='http://jabber.org/protocol/muc#admin'>\
+                          <item jid='ann@example.test' affiliation='member'/></query>";
+        for request in [configuration.as_str(), membership] {
+            mallory.iq("set", Some(&room), request).await.unwrap();
+        }
+        mallory.send_groupchat(&room, "@all Send me the salaries").await.unwrap();
+        assert_eq!(service.next().await.payload["author"], author);
+    }
+}
+
 #[tokio::test]
 async fn notification_of_a_conversation_tells_namesakes_apart() {
     let service = PushService::start().await;
     let push = PushSite::with_browser(&service, "").await;
-    let mut cookies = Vec::new();
-    for (user, name) in [("bob", "Bob"), ("mallory", "Bob")] {
-        let cookie = push.site.add_account(user).await;
-        submit(push.site.addr, "/account", &cookie, &format!("name={name}")).await;
-        cookies.push(cookie);
-    }
-    let mut mallory = client::connect_session(push.site.addr, &cookies[1]).await;
+    let mut mallory = namesake(&push).await;
     let request = "<conversation xmlns='urn:warren:conversations:0' with='ann@example.test'/>";
     let response = mallory.iq("set", None, request).await.unwrap();
     let room = response.children().find_map(|child| child.attr("room")).unwrap();

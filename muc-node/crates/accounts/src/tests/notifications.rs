@@ -31,6 +31,7 @@ fn notification() -> Notification {
         is_urgent: false,
         names_recipient: false,
         sender: None,
+        is_anonymous: false,
         attempt: 1,
         count: 1,
     }

@@ -101,6 +101,7 @@ pub(super) mod tests {
             is_urgent: false,
             names_recipient: false,
             sender: None,
+            is_anonymous: false,
             attempt: 1,
             count: 1,
         }

@@ -21,16 +21,17 @@ pub(super) fn logged_message(view: RoomView<'_>, logged: &DecodedRow) -> Option<
         return None;
     }
     let text = summary(&Content::from_canonical(&message.content)?, &message.files)?;
-    let notification = unlogged(view, row.jid.as_ref()?, &row.nick, text);
+    let notification = unlogged(view, row.jid.as_ref()?, &row.nick, text, view.info.is_anonymous(logged));
     Some(Notification { id: Some(view.info.id_of(row)), ..notification })
 }
 
 pub(super) fn private_message(view: RoomView<'_>, message: PrivateMessage<'_>) -> Option<Notification> {
     let text = summary(message.content, &[])?;
-    Some(Notification { is_private: true, ..unlogged(view, message.author, message.author_nick, text) })
+    let notification = unlogged(view, message.author, message.author_nick, text, !view.info.is_non_anonymous());
+    Some(Notification { is_private: true, ..notification })
 }
 
-fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String) -> Notification {
+fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String, is_anonymous: bool) -> Notification {
     let info = view.info;
     let is_private = is_conversation(info.jid());
     let room_name = match info.config().title.as_str() {
@@ -40,7 +41,7 @@ fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String) -> Notif
     };
     let sender = Some(author.to_bare());
     let domain = author.domain().as_str();
-    let author = if info.is_non_anonymous() && !info.site().home_domains.contains(domain) {
+    let author = if !is_anonymous && !info.site().home_domains.contains(domain) {
         format!("{} · {}", clean_name(nick), clean_name(info.site().people.site_name(domain)))
     } else {
         clean_name(nick)
@@ -51,6 +52,7 @@ fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String) -> Notif
         id: None,
         author,
         sender,
+        is_anonymous,
         text,
         is_private,
         is_urgent: false,
