@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::bounded::{Count, DAY, Grace, MINUTE, Period, SECOND, Size};
 use crate::k8s::{KubeSchema, Time};
-use crate::types::{DOMAIN, DOMAIN_OR_WILDCARD, DurationText, SecretKeyRef, labels};
-use crate::units;
+use crate::types::{DOMAIN, DOMAIN_OR_WILDCARD, SecretKeyRef, labels};
 use crate::workload::{ClientNetworkingSpec, ClientTlsSpec};
 
 /// The pattern for the name of a webhook, which is part of its URL.
@@ -85,18 +85,18 @@ pub struct ClientsSpec {
     pub limits: Option<ClientLimitsSpec>,
     /// The time that a connection has to log in, without the time that it waits for the node. 1s to 10m. Default 30s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub login_timeout: Option<DurationText>,
+    pub login_timeout: Option<Period<SECOND, { 10 * MINUTE }>>,
     /// How long a client can resume its session after losing the connection (XEP-0198). 0s to 24h, where 0s disables
     /// resumption. Default 60s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub resume_timeout: Option<DurationText>,
+    pub resume_timeout: Option<Grace>,
     /// How long a browser stays logged in after its last use. 1m to 365d. Default 7d.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub session_lifetime: Option<DurationText>,
+    pub session_lifetime: Option<Period<MINUTE, { 365 * DAY }>>,
     /// How long users remain in their rooms after their node has stopped, or their connection was lost and cannot be
     /// resumed. A user who rejoins within this time is not seen to leave. 0s to 24h. Default 60s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub reconnect_grace: Option<DurationText>,
+    pub reconnect_grace: Option<Grace>,
     /// The certificate that the pods present to clients. Without it, clients can connect only by WebSocket through a
     /// proxy that terminates TLS, unless requireTls is false. Kubernetes only.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -223,11 +223,11 @@ pub struct OidcSpec {
     pub admit_anyone: Option<bool>,
     /// How often each user's account and groups are checked with the provider. 1s to 24h. Default 5m.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub refresh_interval: Option<DurationText>,
+    pub refresh_interval: Option<Period<SECOND, DAY>>,
     /// How long logins and browser sessions stay valid while the provider is unreachable. A rejected refresh token is
     /// retried for the same time, but at most 24h. 0s to 365d. Default 1h.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub outage_grace: Option<DurationText>,
+    pub outage_grace: Option<Period<0, { 365 * DAY }>>,
     /// The Secret key that holds at least 32 random bytes, with which the pods encrypt refresh tokens. A change restarts
     /// the pods, and users must log in again. Default: a key in the database. Kubernetes only.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -249,55 +249,43 @@ pub enum GuestsSpec {
 #[serde(rename_all = "camelCase")]
 pub struct ClientLimitsSpec {
     /// The maximum number of authenticated connections on one node. 1 to 1000000. Default 20000.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_connections: Option<i32>,
+    pub max_connections: Option<Count<1, 1_000_000>>,
     /// The maximum number of connections on one node that have not logged in yet. 1 to 1000000. Default 10240.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_unauthenticated: Option<i32>,
+    pub max_unauthenticated: Option<Count<1, 1_000_000>>,
     /// The maximum number of those connections from one address. 1 to 1000000. Default 64.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_unauthenticated_per_address: Option<i32>,
+    pub max_unauthenticated_per_address: Option<Count<1, 1_000_000>>,
     /// The maximum number of sessions of one account on one node. 1 to 1000. Default 16.
-    #[schemars(range(min = 1, max = 1000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_sessions_per_account: Option<i32>,
+    pub max_sessions_per_account: Option<Count<1, 1000>>,
     /// The maximum number of rooms that one session may be in. 1 to 100000. Default 1000.
-    #[schemars(range(min = 1, max = 100_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_rooms_per_session: Option<i32>,
+    pub max_rooms_per_session: Option<Count<1, 100_000>>,
     /// The rate at which a node reads from one connection. 1024 to 1000000000. Default 65536.
-    #[schemars(range(min = 1024, max = 1_000_000_000), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub input_bytes_per_second: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub input_bytes_per_second: Option<Size<1024, 1_000_000_000>>,
     /// The maximum size of the output that a client has not read or acknowledged. A client that exceeds it is
     /// disconnected. 65536 to 1000000000. Default 8388608 (8Mi).
-    #[schemars(range(min = 65_536, max = 1_000_000_000), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub output_queue_bytes: Option<i32>,
-    /// The rate limit for failed logins, for each address and for each account. 1 to 1000000. Default 10.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub login_failures_per_minute: Option<i32>,
+    pub output_queue_bytes: Option<Size<65_536, 1_000_000_000>>,
+    /// The rate limit for failed logins, for each address and for each account. 1 to 1000000. Default 10.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub login_failures_per_minute: Option<Count<1, 1_000_000>>,
     /// The maximum size of one account's bookmarks, profile and other stored data. 1024 to 16777216. Default 1048576
     /// (1Mi).
-    #[schemars(range(min = 1024, max = 16_777_216), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub account_data_bytes: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub account_data_bytes: Option<Size<1024, 16_777_216>>,
     /// The maximum number of invitations and mentions that are stored for an offline user. 1 to 10000. Default 100.
-    #[schemars(range(min = 1, max = 10_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_offline_messages: Option<i32>,
+    pub max_offline_messages: Option<Count<1, 10_000>>,
     /// The maximum size of the body of a webhook request. 1024 to 16777216. Default 4194304 (4Mi).
-    #[schemars(range(min = 1024, max = 16_777_216), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub webhook_body_bytes: Option<i32>,
-    /// The rate limit for one webhook on one node. 1 to 1000000. Default 60.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub webhook_posts_per_minute: Option<i32>,
+    pub webhook_body_bytes: Option<Size<1024, 16_777_216>>,
+    /// The rate limit for one webhook on one node. 1 to 1000000. Default 60.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub webhook_posts_per_minute: Option<Count<1, 1_000_000>>,
 }
 
 /// The affiliation that the members of a group have in a room.

@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{
-    CustomResourceDefinition, JSON, JSONSchemaProps, JSONSchemaPropsOrArray, SelectableField,
+    CustomResourceDefinition, CustomResourceDefinitionVersion, JSON, JSONSchemaProps, JSONSchemaPropsOrArray,
+    SelectableField,
 };
 use kube::CustomResourceExt;
 use serde_json::Value;
 
 use crate::manifests::field_schema::FieldSchema;
 use crate::validate::admission;
-use crate::{FederatedRoom, FederationPeer, MucService, STABLE_VERSION};
+use crate::{ALPHA_VERSION, FederatedRoom, FederationPeer, MucService};
 
 /// Returns the CustomResourceDefinitions of the three kinds. Both versions have one schema, so they need no conversion
 /// webhook. `v1` comes first, and only it has descriptions, because a client-side apply limits a definition's size.
@@ -22,26 +23,41 @@ pub fn crds() -> [CustomResourceDefinition; 3] {
         for status in schemas.filter_map(|schema| schema.properties.as_mut()?.get_mut("status")) {
             status.default = Some(JSON(pending_status()));
         }
-        let mut stable = crd.spec.versions[0].clone();
-        STABLE_VERSION.clone_into(&mut stable.name);
-        stable.storage = false;
+        let mut alpha = crd.spec.versions[0].clone();
+        ALPHA_VERSION.clone_into(&mut alpha.name);
+        alpha.storage = false;
+        visit_version(&mut alpha, |schema| schema.description = None);
         // The API server refuses equal lists of selectable fields in versions whose schemas differ.
-        if let Some(fields) = stable.selectable_fields.as_mut().filter(|fields| !fields.is_empty()) {
+        if let Some(fields) = crd.spec.versions[0].selectable_fields.as_mut().filter(|fields| !fields.is_empty()) {
             fields.push(SelectableField { json_path: ".spec.serviceRef.namespace".to_owned() });
         }
-        if let Some(schema) = crd.spec.versions[0].schema.as_mut().and_then(|it| it.open_api_v3_schema.as_mut()) {
-            remove_descriptions(schema);
-        }
-        crd.spec.versions.insert(0, stable);
+        crd.spec.versions.push(alpha);
         crd
     })
 }
 
-fn remove_descriptions(schema: &mut JSONSchemaProps) {
-    schema.description = None;
-    schema.properties.iter_mut().flat_map(|properties| properties.values_mut()).for_each(remove_descriptions);
-    if let Some(JSONSchemaPropsOrArray::Schema(item)) = &mut schema.items {
-        remove_descriptions(item);
+/// Like [`crds`], but `v1` has only the fields that users may write. It lacks the removed fields that an API server
+/// must not prune.
+pub fn crds_without_tombstones() -> [CustomResourceDefinition; 3] {
+    crds().map(|mut crd| {
+        visit_version(&mut crd.spec.versions[0], |schema| {
+            if let Some(fields) = &mut schema.properties {
+                fields.retain(|_, field| !field.description.as_ref().is_some_and(|text| text.starts_with("Removed")));
+            }
+        });
+        crd
+    })
+}
+
+/// Applies `change` to the schema of `version`, and to each schema below it.
+fn visit_version(version: &mut CustomResourceDefinitionVersion, change: fn(&mut JSONSchemaProps)) {
+    let mut pending: Vec<_> = version.schema.iter_mut().filter_map(|it| it.open_api_v3_schema.as_mut()).collect();
+    while let Some(schema) = pending.pop() {
+        change(schema);
+        pending.extend(schema.properties.iter_mut().flat_map(|fields| fields.values_mut()));
+        if let Some(JSONSchemaPropsOrArray::Schema(item)) = &mut schema.items {
+            pending.push(item);
+        }
     }
 }
 
@@ -85,7 +101,7 @@ pub fn crd_files() -> Result<Vec<(String, String)>, serde_saphyr::ser::Error> {
 #[doc(hidden)]
 pub fn field_schemas_file() -> serde_json::Result<String> {
     let mut schemas = Vec::new();
-    for crd in crds() {
+    for crd in crds_without_tombstones() {
         let mut crd = serde_json::to_value(crd)?;
         let spec = crd["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"].take();
         schemas.push(serde_json::from_value::<FieldSchema>(spec)?);

@@ -8,14 +8,11 @@
 //!
 //! The operator and `muc-node serve --manifests` share this pipeline, so the same manifests work with both.
 
+pub mod bounded;
 pub mod build;
-#[cfg(test)]
-#[allow(clippy::needless_pass_by_value, reason = "callers pass json! literals")]
-mod cel;
 pub mod clients;
 #[cfg(feature = "kube")]
 mod definitions;
-mod deprecated;
 pub mod equal_sites;
 pub mod files;
 mod k8s;
@@ -39,7 +36,7 @@ pub mod workload;
 
 pub use build::build;
 #[cfg(feature = "kube")]
-pub use definitions::{admission_rules, crd_files, crds, field_schemas_file};
+pub use definitions::{admission_rules, crd_files, crds, crds_without_tombstones, field_schemas_file};
 pub use peer::{FederationPeer, FederationPeerSpec};
 pub use problem::{Problem, Reason, Resource};
 #[cfg(feature = "kube")]
@@ -47,11 +44,12 @@ pub use reference::reference;
 pub use room::{FederatedRoom, FederatedRoomSpec};
 pub use secrets::Secrets;
 pub use service::{MucService, MucServiceSpec};
+pub use units::parse_duration;
 pub use validate::{Declared, Validated, validate};
 
 /// The API group of the three kinds.
 pub const GROUP: &str = "warren.chat";
-/// The API version that Kubernetes stores and that Warren writes, because every release can read it.
-pub const VERSION: &str = "v1alpha1";
-/// The API version for users' manifests. It has the same schema as [`VERSION`]. Releases up to 0.3.0 do not know it.
-pub const STABLE_VERSION: &str = "v1";
+/// The API version that Kubernetes stores and that Warren writes.
+pub const VERSION: &str = "v1";
+/// Another name for [`VERSION`], which manifests and the records of Helm may have.
+pub const ALPHA_VERSION: &str = "v1alpha1";

@@ -32,7 +32,7 @@ use node::{Location, Node};
 pub enum Severity {
     /// None of the manifests is applied.
     Error,
-    /// The manifests are applied, but a part of them is deprecated, ineffective or not read.
+    /// The manifests are applied, but a part of them is ineffective or not read.
     Warning,
 }
 
@@ -190,10 +190,10 @@ pub fn parse(files: &[(PathBuf, Vec<u8>)]) -> Manifests {
     for (file, bytes) in files {
         let text = match text::decode(bytes) {
             Ok(text) => text,
-            Err(error) => {
-                let mut diagnostic = unreadable_file(file, error.message.to_owned(), error.remedy);
-                diagnostic.line = Some(error.line);
-                manifests.diagnostics.push(diagnostic);
+            Err(line) => {
+                let message = "is neither UTF-8 text nor UTF-16 with a byte order mark".to_owned();
+                let diagnostic = unreadable_file(file, message, "save it as UTF-8");
+                manifests.diagnostics.push(Diagnostic { line: Some(line), ..diagnostic });
                 continue;
             }
         };

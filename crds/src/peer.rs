@@ -4,14 +4,12 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::deprecated::LabelsSpec;
-pub use crate::deprecated::PeerDirection;
+use crate::bounded::{Count, DAY, Grace, HOUR, Period, Size, Timeout};
 use crate::files::PeerFilesSpec;
 use crate::k8s::{KubeSchema, Time};
-use crate::room::JidExposureSpec;
 use crate::service::{Mechanism, RoomNamespaces};
 use crate::status::FederationPeerStatus;
-use crate::types::{DOMAIN, DOMAIN_OR_SUFFIX, DurationText, LOCALPART, SecretKeyRef};
+use crate::types::{DOMAIN, DOMAIN_OR_SUFFIX, LOCALPART, LabelsSpec, SecretKeyRef};
 use crate::units;
 
 #[cfg(not(feature = "kube"))]
@@ -21,7 +19,7 @@ pub type FederationPeer = crate::k8s::Object<FederationPeerSpec, FederationPeerS
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[cfg_attr(feature = "kube", derive(kube::CustomResource), kube(
     group = "warren.chat",
-    version = "v1alpha1",
+    version = "v1",
     kind = "FederationPeer",
     plural = "federationpeers",
     shortname = "fpeer",
@@ -49,7 +47,6 @@ pub type FederationPeer = crate::k8s::Object<FederationPeerSpec, FederationPeerS
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 ))]
-#[cfg_attr(test, kube(cel))]
 #[serde(rename_all = "camelCase")]
 pub struct FederationPeerSpec {
     /// The domain of the peer's rooms, not of its users. Must be in lower case, with internationalised labels as
@@ -73,7 +70,7 @@ pub struct FederationPeerSpec {
     /// for the room NAME of the peer DOMAIN. The first join creates it, and it is deleted after it has been empty for a
     /// day. Only users of homeDomains can create such a room, and only if roomCreation permits it. The peer must allow
     /// this site to join. Set exactly one of localparts and all. Default: none.
-    #[schemars(transform = without_deprecated_fields)]
+    #[schemars(transform = without_tombstones)]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub their_rooms: Option<PeerRoomsSpec>,
 
@@ -94,9 +91,9 @@ pub struct FederationPeerSpec {
     /// The estimated IP bytes of both directions that the compact link may carry per day in UTC, such as 20M. Beyond
     /// it, files wait for the next day, and chat continues. It is enough to set it on one site. At least 1M with the
     /// profile Auto, 4M with Normal, and otherwise 300k, which the keepalives need. Default: no limit.
-    #[schemars(range(min = 0), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
-    pub daily_budget_bytes: Option<i64>,
+    #[schemars(with = "Option<i64>", range(min = 0), transform = units::bytes_schema)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub daily_budget_bytes: Option<Size<0, { u64::MAX }>>,
 
     /// Uses the compact link with the profile Normal too. One connection then carries both directions, so with
     /// certificates only one site needs an open port. Set it on both sites, which must run Warren in S2S mode. Paired
@@ -221,14 +218,15 @@ pub struct FederationPeerSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub files: Option<PeerFilesSpec>,
 
-    /// Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
-    /// refused.
+    /// Removed: use rooms, and federation.uplink of each FederatedRoom.
+    #[schemars(length(max = 8))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub direction: Option<PeerDirection>,
+    pub direction: Option<String>,
 
-    /// Deprecated and refused: use federation.jidExposure of each FederatedRoom.
+    /// Removed: use federation.jidExposure of each FederatedRoom.
+    #[schemars(length(max = 8))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub jid_exposure: Option<JidExposureSpec>,
+    pub jid_exposure: Option<String>,
 }
 
 /// Normal: an ordinary internet connection. Slow: a link of a few kilobits per second. HF: 75 to 2,400 bit/s. Auto:
@@ -370,18 +368,15 @@ pub enum RemoteModeration {
 pub struct PeerLimits {
     /// The rate limit for the peer's stanzas, with a burst of 15 seconds' worth. The burst must be large enough for the
     /// presences of all of the peer's occupants in one room. 1 to 1000000.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub stanzas_per_second: Option<i32>,
+    pub stanzas_per_second: Option<Count<1, 1_000_000>>,
     /// The rate limit for the bytes in the peer's stanzas, with a burst of 15 seconds' worth. The burst must be large
     /// enough for the presences of all of the peer's occupants in one room. 1000 to 1000000000.
-    #[schemars(range(min = 1000, max = 1_000_000_000), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub bytes_per_second: Option<i32>,
-    /// The maximum number of local rooms on each node that the peer may join. 1 to 1000000.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_rooms: Option<i32>,
+    pub bytes_per_second: Option<Size<1000, 1_000_000_000>>,
+    /// The maximum number of local rooms on each node that the peer may join. 1 to 1000000.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_rooms: Option<Count<1, 1_000_000>>,
 }
 
 /// The users whose stanzas a peer may relay. Exactly one field must be set.
@@ -421,20 +416,16 @@ pub struct PeerRoomsSpec {
     /// paired peer only those without a password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub all: Option<bool>,
-    /// Deprecated and refused: use localparts.
+    /// Removed: use localparts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selector: Option<LabelsSpec>,
-    /// Deprecated and refused: use localparts.
+    /// Removed: use localparts.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub namespaces: Option<RoomNamespaces>,
-    /// Deprecated: use theirRooms on the joining site. false has no effect, and true is refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub on_demand: Option<bool>,
 }
 
-/// Removes the deprecated fields from the schema of `theirRooms`. That field shares [`PeerRoomsSpec`] with `rooms`, but
-/// only `rooms` ever had the deprecated fields.
-fn without_deprecated_fields(schema: &mut schemars::Schema) {
+/// `theirRooms` shares [`PeerRoomsSpec`] with `rooms`, but never had its removed fields.
+fn without_tombstones(schema: &mut schemars::Schema) {
     if let Some(properties) = schema.get_mut("properties").and_then(serde_json::Value::as_object_mut) {
         properties.retain(|name, _| matches!(name.as_str(), "localparts" | "all"));
     }
@@ -457,16 +448,14 @@ pub enum FlavourSpec {
 pub struct BacklogSpec {
     /// How long a message is retained for the peer, such as 7d. 1h to 3650d. Default 30d.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_age: Option<DurationText>,
+    pub max_age: Option<Period<HOUR, { 3650 * DAY }>>,
     /// The number of messages that each room retains for the peer. 1 to 100000000. Default 1000000.
-    #[schemars(range(min = 1, max = 100_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_messages: Option<i32>,
+    pub max_messages: Option<Count<1, 100_000_000>>,
     /// The approximate size of those messages in the store, in bytes or as a quantity such as 100Mi. 100000 to
     /// 2000000000. Default 1073741824 (1Gi).
-    #[schemars(range(min = 100_000, max = 2_000_000_000), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub max_bytes: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_bytes: Option<Size<100_000, 2_000_000_000>>,
 }
 
 /// Timeouts of a peering, as durations such as 500ms, 35s or 1m30s.
@@ -476,13 +465,13 @@ pub struct PeerTimersSpec {
     /// How long to wait for the peer to acknowledge a stanza before the peering becomes Suspect. 100ms to 10m. Default
     /// 10s, or 60s with profile Slow, or 5m with HF.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub ack_timeout: Option<DurationText>,
+    pub ack_timeout: Option<Timeout>,
     /// How long remote occupants remain in a room after the peering is lost. 0s to 24h. Default 60s, or 10m with
     /// profile Slow, or 30m with HF.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub peering_grace: Option<DurationText>,
+    pub peering_grace: Option<Grace>,
     /// The initial delay before a join or resync without a response is retried. The delay doubles with each retry, up
     /// to 16 times this value. 100ms to 10m. Default 5s, or 60s with profile Slow, or 3m with HF.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub retry: Option<DurationText>,
+    pub retry: Option<Timeout>,
 }

@@ -29,8 +29,8 @@ pub enum Reason {
     JidExposureUndecided,
     /// The referenced Secret or key does not exist.
     SecretNotFound,
-    /// A deprecated field has a value that no release has implemented.
-    NotSupportedYet,
+    /// The field or its value is no longer part of the API. The remedy names its replacement.
+    RemovedField,
     /// A field has an invalid value. The message gives the details.
     InvalidObject,
     /// Manifests only: no such field.
@@ -43,8 +43,6 @@ pub enum Reason {
     UnreadableManifest,
     /// Manifests only, a warning: a part of the input is not read, such as an object of another API.
     NotRead,
-    /// A warning: a field or value is deprecated. The remedy names its replacement.
-    Deprecated,
     /// A warning: an entry is well-formed but cannot match the user, room or host that it appears to name.
     NeverMatches,
     /// A warning: a password is short, or looks like a hash that Warren cannot use.
@@ -55,7 +53,7 @@ pub enum Reason {
 
 impl Reason {
     /// All reasons.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 20] = [
         Self::ServiceNotFound,
         Self::NamespaceNotAllowed,
         Self::JidConflict,
@@ -66,14 +64,13 @@ impl Reason {
         Self::AuthUndecided,
         Self::JidExposureUndecided,
         Self::SecretNotFound,
-        Self::NotSupportedYet,
+        Self::RemovedField,
         Self::InvalidObject,
         Self::UnknownField,
         Self::UnknownKind,
         Self::DuplicateObject,
         Self::UnreadableManifest,
         Self::NotRead,
-        Self::Deprecated,
         Self::NeverMatches,
         Self::WeakPassword,
         Self::NotPermitted,
@@ -92,14 +89,13 @@ impl Reason {
             Self::AuthUndecided => "AuthUndecided",
             Self::JidExposureUndecided => "JidExposureUndecided",
             Self::SecretNotFound => "SecretNotFound",
-            Self::NotSupportedYet => "NotSupportedYet",
+            Self::RemovedField => "RemovedField",
             Self::InvalidObject => "InvalidObject",
             Self::UnknownField => "UnknownField",
             Self::UnknownKind => "UnknownKind",
             Self::DuplicateObject => "DuplicateObject",
             Self::UnreadableManifest => "UnreadableManifest",
             Self::NotRead => "NotRead",
-            Self::Deprecated => "Deprecated",
             Self::NeverMatches => "NeverMatches",
             Self::WeakPassword => "WeakPassword",
             Self::NotPermitted => "NotPermitted",
@@ -235,14 +231,13 @@ mod tests {
                 "AuthUndecided",
                 "JidExposureUndecided",
                 "SecretNotFound",
-                "NotSupportedYet",
+                "RemovedField",
                 "InvalidObject",
                 "UnknownField",
                 "UnknownKind",
                 "DuplicateObject",
                 "UnreadableManifest",
                 "NotRead",
-                "Deprecated",
                 "NeverMatches",
                 "WeakPassword",
                 "NotPermitted",

@@ -9,72 +9,43 @@ const INTRODUCTION: &str = "<!-- Generated from crds/src by `cargo run -p warren
 
 This page lists the `spec` fields of Warren's three custom resources, in API version `warren.chat/v1`. The same manifests work
 with `kubectl apply` and `muc-node serve --manifests`, and unknown fields are errors. `kubectl explain` shows the same descriptions.
-`warren.chat/v1alpha1` has the same fields and stays valid. Use it for [releases up to 0.3.0](../compatibility.md).
+`warren.chat/v1alpha1` has the same fields and stays valid.
 
 See also the [concepts](../concepts.md), the [example manifests](../../examples), the [status conditions](operator.md#status-conditions)
 and the [API design](../internals/design/0002-api.md).
 ";
 
-const DEPRECATED_FIELDS: &str = "
-## Deprecated fields
-
-Do not set these fields in new manifests. [Upgrading](../upgrading.md#deprecations) lists the other deprecated settings.
-
-| Kind | Field in `spec` | Type | Description |
-| --- | --- | --- | --- |
-";
-
-/// The table rows of one kind.
-#[derive(Default)]
-struct Rows {
-    current: Vec<String>,
-    deprecated: Vec<String>,
-}
-
 /// Renders the API reference as Markdown.
 #[must_use]
 pub fn reference() -> String {
     let mut page = INTRODUCTION.to_owned();
-    let mut deprecated = DEPRECATED_FIELDS.to_owned();
-    for crd in crate::crds() {
+    for crd in crate::crds_without_tombstones() {
         let schema = crd.spec.versions.first().and_then(|version| version.schema.as_ref()?.open_api_v3_schema.as_ref());
         let Some(schema) = schema else { continue };
-        let mut rows = Rows::default();
-        if let Some(spec) = schema.properties.as_ref().and_then(|properties| properties.get("spec")) {
-            rows.add_fields("", spec);
-        }
         let kind = &crd.spec.names.kind;
         let description = schema.description.as_deref().unwrap_or_default();
         let _ = write!(
             page,
             "\n## {kind}\n\n{description}\n\n| Field in `spec` | Type | Description |\n| --- | --- | --- |\n"
         );
-        page.extend(rows.current);
-        for row in rows.deprecated {
-            let _ = write!(deprecated, "| {kind} {row}");
+        if let Some(spec) = schema.properties.as_ref().and_then(|properties| properties.get("spec")) {
+            add_rows(&mut page, "", spec);
         }
     }
-    page + &deprecated
+    page
 }
 
-impl Rows {
-    /// Adds the fields below `path`. The fields inside a deprecated one are omitted.
-    fn add_fields(&mut self, path: &str, schema: &JSONSchemaProps) {
-        for (name, field) in schema.properties.iter().flatten() {
-            let path = format!("{path}{name}");
-            let required = schema.required.iter().flatten().any(|required| required == name);
-            let description = field.description.as_deref().unwrap_or_default().replace('\n', " ").replace('|', "\\|");
-            let required = if required { "**Required.** " } else { "" };
-            let row = format!("| `{path}` | {} | {required}{description} |\n", type_name(field));
-            if description.starts_with("Deprecated") {
-                self.deprecated.push(row);
-                continue;
-            }
-            self.current.push(row);
-            match &field.items {
-                Some(JSONSchemaPropsOrArray::Schema(item)) => self.add_fields(&format!("{path}[]."), item),
-                _ => self.add_fields(&format!("{path}."), field),
-            }
+/// Adds a table row for each field below `path`.
+fn add_rows(page: &mut String, path: &str, schema: &JSONSchemaProps) {
+    for (name, field) in schema.properties.iter().flatten() {
+        let path = format!("{path}{name}");
+        let required = schema.required.iter().flatten().any(|required| required == name);
+        let description = field.description.as_deref().unwrap_or_default().replace('\n', " ").replace('|', "\\|");
+        let required = if required { "**Required.** " } else { "" };
+        let _ = writeln!(page, "| `{path}` | {} | {required}{description} |", type_name(field));
+        match &field.items {
+            Some(JSONSchemaPropsOrArray::Schema(item)) => add_rows(page, &format!("{path}[]."), item),
+            _ => add_rows(page, &format!("{path}."), field),
         }
     }
 }

@@ -3,13 +3,13 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::bounded::{Count, DAY, Period, SECOND};
 use crate::clients::{GroupEntry, WebhookSpec};
-pub use crate::deprecated::{CollisionSpec, LinkProfile, SyncSpec};
 use crate::k8s::KubeSchema;
 use crate::peer::{RemoteKick, RemoteModeration};
 use crate::service::ArchiveSpec;
 use crate::status::FederatedRoomStatus;
-use crate::types::{DOMAIN_OR_WILDCARD, DurationText, LOCALPART, OBJECT_NAME, SecretKeyRef};
+use crate::types::{DOMAIN_OR_WILDCARD, LOCALPART, OBJECT_NAME, SecretKeyRef};
 
 #[cfg(not(feature = "kube"))]
 pub type FederatedRoom = crate::k8s::Object<FederatedRoomSpec, FederatedRoomStatus>;
@@ -18,7 +18,7 @@ pub type FederatedRoom = crate::k8s::Object<FederatedRoomSpec, FederatedRoomStat
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[cfg_attr(feature = "kube", derive(kube::CustomResource), kube(
     group = "warren.chat",
-    version = "v1alpha1",
+    version = "v1",
     kind = "FederatedRoom",
     plural = "federatedrooms",
     shortname = "froom",
@@ -45,7 +45,6 @@ pub type FederatedRoom = crate::k8s::Object<FederatedRoomSpec, FederatedRoomStat
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 ))]
-#[cfg_attr(test, kube(cel))]
 #[cfg_attr(feature = "kube", x_kube(
     validation = Rule::new("has(self.localpart) == has(oldSelf.localpart)")
         .message("localpart may not be added or removed later: delete and re-create"),
@@ -169,9 +168,8 @@ pub struct RoomSettings {
     pub anonymity: Option<AnonymitySpec>,
     /// The maximum number of occupants. Admins and owners count towards it, but may enter a full room. 1 to 10000.
     /// Default: limits.maxOccupants of the service.
-    #[schemars(range(min = 1, max = 10_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_occupants: Option<i32>,
+    pub max_occupants: Option<Count<1, 10_000>>,
     /// The Secret key that holds the room's password. Default: no password.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password_secret_ref: Option<SecretKeyRef>,
@@ -242,14 +240,12 @@ pub enum AnonymitySpec {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[serde(rename_all = "camelCase")]
 pub struct HistorySpec {
-    /// The maximum number of messages; 0 disables history. 0 to 500. Values from 501 to 1000 are deprecated and mean
-    /// 500. Default 50.
-    #[schemars(range(min = 0, max = 1000))]
+    /// The maximum number of messages; 0 disables history. 0 to 500. Default 50.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_messages: Option<i32>,
+    pub max_messages: Option<Count<0, 500>>,
     /// Messages older than this duration are not shown, such as 1h30m or 30d. 1s to 3650d. Default: no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_age: Option<DurationText>,
+    pub max_age: Option<Period<SECOND, { 3650 * DAY }>>,
 }
 
 /// Owners, admins, members and banned users.
@@ -307,7 +303,7 @@ pub enum AffiliationSpec {
 pub struct FederationSpec {
     /// Consent to sharing the occupants' real JIDs with peers. Required for a semi-anonymous room, unless it is only
     /// on equal sites. Real: peers receive the JIDs, as XEP-0289 specifies, so their administrators and moderators can
-    /// see them. Alias is deprecated and refused.
+    /// see them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub jid_exposure: Option<JidExposureSpec>,
     /// The upstream room that this room joins, with optional failover candidates. If unset, this room joins no other
@@ -342,15 +338,14 @@ pub struct FederationSpec {
     #[schemars(extend("default" = "Listed"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote_members: Option<RemoteMembersSpec>,
-    /// Deprecated: a conflicting nickname always gets an alias. Alias has no effect, and Strict is refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub collision: Option<CollisionSpec>,
 }
 
 /// Real: peers receive the occupants' real JIDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub enum JidExposureSpec {
     Real,
+    /// Only a stored object can have this value, and it is refused.
+    #[schemars(skip)]
     Alias,
 }
 
@@ -392,13 +387,7 @@ pub struct UplinkSpec {
     /// if the candidate has not responded yet or was joined only briefly. If this exceeds peeringGrace of the
     /// FederationPeer, remote occupants appear to leave during a failover. 1s to 24h. Default 30s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub failover_after: Option<DurationText>,
-    /// Deprecated: use join. WhenOccupied has no effect, and Mirrored is refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub sync: Option<SyncSpec>,
-    /// Deprecated: use profile of the FederationPeer. Normal has no effect, and the other values are refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub profile: Option<LinkProfile>,
+    pub failover_after: Option<Period<SECOND, DAY>>,
 }
 
 /// When a room joins its upstream room. WhenOccupied: while it has occupants. Always: also while it is empty.

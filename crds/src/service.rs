@@ -4,16 +4,14 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use crate::bounded::{ArchiveSize, Count, DAY, Grace, HOUR, MINUTE, Period, SECOND, Size, Timeout};
 use crate::clients::ClientsSpec;
-use crate::deprecated::LabelsSpec;
-pub use crate::deprecated::{ServiceDeletion, StatusDetail};
 use crate::equal_sites::EqualSitesSpec;
 use crate::files::FilesSpec;
 use crate::k8s::{KubeSchema, Time};
 use crate::status::MucServiceStatus;
 use crate::tenants::{HandoverSpec, TenantSpec};
-use crate::types::{DOMAIN, DurationText, OBJECT_NAME, SecretKeyRef};
-use crate::units;
+use crate::types::{DOMAIN, LabelsSpec, OBJECT_NAME, SecretKeyRef};
 use crate::workload::{NetworkingSpec, PodTemplate, ResourcesSpec, StoreSpec, TlsSpec};
 
 #[cfg(not(feature = "kube"))]
@@ -23,7 +21,7 @@ pub type MucService = crate::k8s::Object<MucServiceSpec, MucServiceStatus>;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
 #[cfg_attr(feature = "kube", derive(kube::CustomResource), kube(
     group = "warren.chat",
-    version = "v1alpha1",
+    version = "v1",
     kind = "MucService",
     plural = "mucservices",
     shortname = "mucs",
@@ -54,7 +52,6 @@ pub type MucService = crate::k8s::Object<MucServiceSpec, MucServiceStatus>;
     ),
     printcolumn(name = "Age", type_ = "date", json_path = ".metadata.creationTimestamp")
 ))]
-#[cfg_attr(test, kube(cel))]
 #[cfg_attr(feature = "kube", x_kube(
     validation = Rule::new(
         "!has(self.store) || !has(self.store.sqlite) || !has(self.replicas) || self.replicas <= 1"
@@ -139,8 +136,7 @@ pub struct MucServiceSpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limits: Option<ServiceLimitsSpec>,
 
-    /// The archive and retention settings for rooms that do not set their own. Default: each room retains up to 10000
-    /// messages and 32 MiB.
+    /// The archive and retention settings for rooms that do not set their own. Default: all messages are retained.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub archive: Option<ArchiveSpec>,
 
@@ -192,15 +188,6 @@ pub struct MucServiceSpec {
     /// The Kubernetes Service through which other servers connect. Requires transport.s2s.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub networking: Option<NetworkingSpec>,
-
-    /// Deprecated: use the metrics of the nodes. Transitions has no effect, and Sampled is refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub status_detail: Option<StatusDetail>,
-
-    /// Deprecated: use spec.deletionPolicy of each FederatedRoom. Deleting a MucService always leaves its
-    /// FederatedRooms in place, as Orphan did. Cascade is refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub deletion_policy: Option<ServiceDeletion>,
 }
 
 /// A request to recover from the peers.
@@ -229,7 +216,7 @@ pub struct RecoverySpec {
 pub struct BackupSpec {
     /// The status has the problem BackupTooOld if no backup has succeeded for this long, such as 26h for daily backups.
     /// 1s to 365d.
-    pub max_age: DurationText,
+    pub max_age: Period<SECOND, { 365 * DAY }>,
 }
 
 /// Who may create rooms that no FederatedRoom declares.
@@ -248,97 +235,74 @@ pub enum RoomCreation {
 pub struct ServiceLimitsSpec {
     /// The maximum size of a stanza, in bytes. 10000 to 458752: Prosody accepts 524288 bytes from a component, and
     /// rooms add elements to the stanzas that they relay. Default 262144.
-    #[schemars(range(min = 10_000, max = 458_752), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub max_stanza_bytes: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_stanza_bytes: Option<Size<10_000, 458_752>>,
     /// The maximum nesting depth of the elements in a stanza. 16 to 240. Default 64.
-    #[schemars(range(min = 16, max = 240))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_stanza_depth: Option<i32>,
+    pub max_stanza_depth: Option<Count<16, 240>>,
     /// The occupant limit for rooms that do not set config.maxOccupants. 1 to 10000. Default 10000.
-    #[schemars(range(min = 1, max = 10_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_occupants: Option<i32>,
+    pub max_occupants: Option<Count<1, 10_000>>,
     /// The maximum size of the join history, in bytes, that a room holds in memory and sends to a joining client. 0 to
     /// 16777216. Default 262144.
-    #[schemars(range(min = 0, max = 16_777_216), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub max_history_bytes: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_history_bytes: Option<Size<0, 16_777_216>>,
     /// The maximum number of a user's clients in one room at the same time. 1 to 1000. Default 20.
-    #[schemars(range(min = 1, max = 1000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_sessions_per_user: Option<i32>,
+    pub max_sessions_per_user: Option<Count<1, 1000>>,
     /// The rate limit for a user's stanzas of any type, with a burst of 15 seconds' worth. 1 to 1000000. Default 200.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub stanzas_per_second: Option<i32>,
+    pub stanzas_per_second: Option<Count<1, 1_000_000>>,
     /// The rate limit for the bytes in a user's stanzas, with a burst of 15 seconds' worth. 1 to 1000000000. Default
     /// 131072.
-    #[schemars(range(min = 1, max = 1_000_000_000), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub bytes_per_second: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bytes_per_second: Option<Size<1, 1_000_000_000>>,
     /// The rate limit for a user's messages, including chat states and markers, with a burst of 15 seconds' worth. 1 to
     /// 1000000. Default 20.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub messages_per_second: Option<i32>,
+    pub messages_per_second: Option<Count<1, 1_000_000>>,
     /// The rate limit for a user's joins, nickname changes and status changes. Leaves are not counted. Like every
     /// per-minute limit, it allows a burst of one minute's worth. 1 to 1000000. Default 1200.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub presences_per_minute: Option<i32>,
+    pub presences_per_minute: Option<Count<1, 1_000_000>>,
     /// The rate limit for a user's fan-out: the size of each stanza in bytes times the number of its recipients. 65536
     /// to 2000000000. Default 2097152.
-    #[schemars(range(min = 65_536, max = 2_000_000_000), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub sent_bytes_per_second: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sent_bytes_per_second: Option<Size<65_536, 2_000_000_000>>,
     /// The rate limit for a user's nickname changes in one room. 1 to 1000000. Default 10.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub nicks_per_minute: Option<i32>,
+    pub nicks_per_minute: Option<Count<1, 1_000_000>>,
     /// The rate limit for the notifications that a room sends to absent users. 1 to 1000000. Default 20000.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub notifications_per_minute: Option<i32>,
+    pub notifications_per_minute: Option<Count<1, 1_000_000>>,
     /// The rate limit for a user's subject changes. 1 to 1000000. Default 10.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub subjects_per_minute: Option<i32>,
+    pub subjects_per_minute: Option<Count<1, 1_000_000>>,
     /// The rate limit for a user's invitations. 1 to 1000000. Default 60.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub invitations_per_minute: Option<i32>,
+    pub invitations_per_minute: Option<Count<1, 1_000_000>>,
     /// The rate limit for a user's archive queries across all rooms. 1 to 1000000. Default 1200.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub archive_queries_per_minute: Option<i32>,
+    pub archive_queries_per_minute: Option<Count<1, 1_000_000>>,
     /// The combined rate limit for each domain outside homeDomains, as a multiple of the per-user rate limits. It does
     /// not apply to peers. 1 to 1000000. Default 50.
-    #[schemars(range(min = 1, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub users_per_domain: Option<i32>,
+    pub users_per_domain: Option<Count<1, 1_000_000>>,
     /// The maximum number of existing rooms created by one user. 0 to 1000000. Default 100.
-    #[schemars(range(min = 0, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub rooms_per_user: Option<i32>,
+    pub rooms_per_user: Option<Count<0, 1_000_000>>,
     /// The maximum total number of user-created rooms. Each takes a few hundred bytes of memory on every node. 0 to
     /// 1000000. Default 10000.
-    #[schemars(range(min = 0, max = 1_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub rooms_of_users: Option<i32>,
+    pub rooms_of_users: Option<Count<0, 1_000_000>>,
     /// The size that the database can reach, such as 8Gi. The nodes warn at 70 % of it, and then refuse more and more
     /// writers. Set it for PostgreSQL, whose free space they cannot see. 0 to 1Pi, where 0 states no size. Default 0.
-    #[schemars(range(min = 0, max = 1_125_899_906_842_624_i64), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_large_bytes", skip_serializing_if = "Option::is_none")]
-    pub store_bytes: Option<i64>,
-    /// Deprecated and refused: use roomsOfUsers.
-    #[schemars(range(min = 1, max = 10_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_rooms: Option<i32>,
+    pub store_bytes: Option<Size<0, { 1 << 50 }>>,
+    /// Removed: use roomsOfUsers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_rooms: Option<Count<1, 10_000_000>>,
 }
-
-/// The former name of [`ServiceLimitsSpec`].
-pub type ServiceLimits = ServiceLimitsSpec;
 
 /// Contact addresses by purpose (XEP-0157).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize, KubeSchema)]
@@ -380,17 +344,15 @@ pub struct ArchiveSpec {
     pub enabled: Option<bool>,
     /// Messages older than this duration are deleted, such as 30d or 1h30m. 1h to 3650d, or 0 for no limit. Default 0.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_age: Option<DurationText>,
+    pub max_age: Option<Period<HOUR, { 3650 * DAY }, true>>,
     /// The number of messages retained for each room. Older messages are deleted. 1 to 100000000, or 0 for no limit.
     /// Default 0.
-    #[schemars(range(min = 0, max = 100_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub max_messages: Option<i32>,
+    pub max_messages: Option<Count<0, 100_000_000>>,
     /// The approximate size of each room in the store beyond which the oldest messages are deleted, in bytes or as a
     /// quantity such as 10Mi. 100000 to 2000000000, or 0 for no limit. Default 0.
-    #[schemars(range(min = 0, max = 2_000_000_000), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub max_bytes: Option<i32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_bytes: Option<ArchiveSize>,
 }
 
 /// How the service connects to the XMPP network. Exactly one field must be set.
@@ -484,8 +446,7 @@ pub struct ComponentSpec {
     #[schemars(length(min = 1, max = 253))]
     pub host: String,
     /// The port of the server's component listener, 1 to 65535. Usually 5347 for Prosody and 8888 for ejabberd.
-    #[schemars(range(min = 1, max = 65535))]
-    pub port: i32,
+    pub port: Count<1, 65535>,
     /// The shared secret that is configured for this component in the XMPP server.
     pub secret_ref: SecretKeyRef,
 }
@@ -516,10 +477,10 @@ pub struct AllowedRooms {
 #[serde(rename_all = "camelCase")]
 pub struct RoomNamespaces {
     /// Same (default): only the service's own namespace, and the tenants. All: every namespace, with any unused name
-    /// and any peer. Selector is deprecated and refused.
+    /// and any peer.
     #[serde(default)]
     pub from: NamespacesFrom,
-    /// Deprecated and refused: use from: Same or All.
+    /// Removed: use tenants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub selector: Option<LabelsSpec>,
 }
@@ -530,6 +491,8 @@ pub enum NamespacesFrom {
     #[default]
     Same,
     All,
+    /// Only a stored object can have this value, and it is refused.
+    #[schemars(skip)]
     Selector,
 }
 
@@ -539,19 +502,20 @@ pub enum NamespacesFrom {
 pub struct ServiceTimersSpec {
     /// The minimum interval between the pings that confirm delivery to a busy domain. 100ms to 1m. Default 1s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub ping_interval: Option<DurationText>,
+    pub ping_interval: Option<Period<100, MINUTE>>,
     /// The delay between the last stanza to a domain and the final ping that confirms its delivery. 100ms to 10m.
     /// Default 2s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub ping_idle: Option<DurationText>,
+    pub ping_idle: Option<Timeout>,
     /// How long to wait for a ping response before the path to a domain becomes Suspect. 1s to 10m. Default 35s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub suspect_after: Option<DurationText>,
+    // With less than a second, a pause of the remote server's garbage collector would look like an outage.
+    pub suspect_after: Option<Period<SECOND, { 10 * MINUTE }>>,
     /// How long occupants remain in their rooms while the path to their domain is Down. 0s to 24h. Default 10m.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub domain_grace: Option<DurationText>,
+    pub domain_grace: Option<Grace>,
     /// How long the component connection may be silent before it is probed. The connection counts as lost if the probe
     /// gets no response within the same time. 100ms to 10m. Default 30s.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub liveness: Option<DurationText>,
+    pub liveness: Option<Timeout>,
 }

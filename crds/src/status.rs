@@ -6,7 +6,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use warren_model::PeeringStatus;
 
-pub use crate::deprecated::{CertificateStatus, LinkStatus, Occupants, PeerError, PeerState, ShardCounts};
 use crate::k8s::{Condition, KubeSchema, Time};
 
 /// The observed state of a MucService.
@@ -53,16 +52,6 @@ pub struct MucServiceStatus {
     /// The latest recovery from the peers. The problems name what is missing.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery: Option<RecoveryStatus>,
-    /// Deprecated and never set: use the metric warren_shards_owned.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub shards: Option<ShardCounts>,
-    /// Deprecated and never set: use status.peers of each FederatedRoom.
-    #[schemars(range(min = 0, max = 100_000))]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub peers_connected: Option<i32>,
-    /// Deprecated and never set: use the condition Available.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub store_reachable: Option<bool>,
     /// The current problems: first those of the pods and the spec, then those that the nodes report, by severity.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = MucServiceStatus::MAX_PROBLEMS))]
@@ -172,25 +161,6 @@ pub struct FederationPeerStatus {
     /// The state of the peer, and what it has reported about itself.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub site: Option<SiteStatus>,
-    /// Deprecated and never set: use status.peers[].state of each FederatedRoom.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub state: Option<PeerState>,
-    /// Deprecated and never set.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub link: Option<LinkStatus>,
-    /// Deprecated and never set.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub certificate: Option<CertificateStatus>,
-    /// Deprecated and never set: use status.peers of each FederatedRoom.
-    #[schemars(range(min = 0, max = 100_000_000))]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub rooms: Option<i32>,
-    /// Deprecated and never set: use status.peers[].since of each FederatedRoom.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_connected: Option<Time>,
-    /// Deprecated and never set: use the condition Federated of each FederatedRoom.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_error: Option<PeerError>,
     /// The conditions Accepted, Programmed, Degraded and Ready. Reconciling, Stalled and Paused are
     /// present only while they are true.
     #[serde(default)]
@@ -245,9 +215,6 @@ pub struct FederatedRoomStatus {
     #[schemars(length(max = 64))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub config_version: Option<String>,
-    /// Deprecated and never set: use the metric warren_occupants.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub occupants: Option<Occupants>,
     /// The number of joined peers out of all peers, such as 2/3.
     #[schemars(length(max = 16))]
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -285,25 +252,10 @@ pub struct RoomPeer {
     /// Connecting: the join has no response yet. Joined: the peering works, or a third equal site relays it. Degraded:
     /// the peering is resynchronising or may be lost. Unreachable: the peering is lost. Rejected: one of the two sites
     /// refused the join.
-    #[schemars(with = "PeerState")]
     pub state: PeeringStatus,
     /// The time of the last state change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Time>,
-    /// Deprecated and never set: use since.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_sync: Option<Time>,
-    /// Deprecated and never set.
-    #[schemars(range(min = 0, max = 100_000))]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub rtt_millis: Option<i32>,
-    /// Deprecated and never set.
-    #[schemars(range(min = 0, max = 100_000_000))]
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub remote_occupants: Option<i32>,
-    /// Deprecated and never set: use the condition Federated.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub error: Option<PeerError>,
 }
 
 /// Uplink: the local room joins the peer's room. Downlink: the peer's room joins the local room.

@@ -2,9 +2,9 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::bounded::{ArchiveSize, without_rules};
 use crate::k8s::KubeSchema;
 use crate::types::{LOCALPART, OBJECT_NAME};
-use crate::units;
 
 /// A localpart that may end with `*`. It has no `%`, which marks the copies of other sites' rooms.
 const NAME_PATTERN: &str = r#"^[^\x00-\x20"&'/:<>@\x7F%*]+\*?$"#;
@@ -39,9 +39,10 @@ pub struct TenantSpec {
     pub bookmark_for_everybody: Option<bool>,
     /// The default and the highest value of archive.maxBytes for each of its rooms. 100000 to 2000000000, or 0 for no
     /// limit. Default: archive.maxBytes of the service.
-    #[schemars(range(min = 0, max = 2_000_000_000), transform = units::bytes_schema)]
-    #[serde(default, deserialize_with = "units::optional_bytes", skip_serializing_if = "Option::is_none")]
-    pub max_archive_bytes: Option<i32>,
+    // In so long a list, the CEL rule would exceed the cost limit of Kubernetes 1.33.
+    #[schemars(transform = without_rules)]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub max_archive_bytes: Option<ArchiveSize>,
 }
 
 /// Permission for a namespace to declare a room that it has not created.

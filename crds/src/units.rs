@@ -39,9 +39,9 @@ impl Decimal {
     }
 }
 
-/// Parses text that matches [`DURATION`]. Returns `None` for any other text, or if the number of milliseconds does not
-/// fit in 64 bits.
-pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
+/// Parses a duration in the notation of manifests, such as `1h30m` or `7d`, and rounds it up to milliseconds. Returns
+/// `None` for any other text, or if the number of milliseconds does not fit in 64 bits.
+pub fn parse_duration(text: &str) -> Option<Duration> {
     const SECOND: u128 = 1_000_000_000;
     if text == "0" {
         return Some(Duration::ZERO);
@@ -65,6 +65,16 @@ pub(crate) fn parse_duration(text: &str) -> Option<Duration> {
             return nanoseconds.div_ceil(1_000_000).try_into().ok().map(Duration::from_millis);
         }
         rest = tail;
+    }
+}
+
+/// Writes a duration in the largest unit that needs no fraction.
+pub(crate) fn format_duration(ms: u64) -> String {
+    let units = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000)];
+    match units.into_iter().find(|(_, millis)| ms > 0 && ms.is_multiple_of(*millis)) {
+        Some((unit, millis)) => format!("{}{unit}", ms / millis),
+        None if ms.is_multiple_of(1000) => format!("{}s", ms / 1000),
+        None => format!("{ms}ms"),
     }
 }
 
@@ -129,19 +139,13 @@ pub(crate) fn optional_text<'de, D: Deserializer<'de>>(deserializer: D) -> Resul
     Ok(Option::<IntOrString>::deserialize(deserializer)?.map(String::from))
 }
 
-/// Deserializes an optional size in bytes. A size that does not fit in an `i32` becomes `i32::MAX` instead of an error,
-/// so that validation can reject it with a message that gives the field's range.
-pub(crate) fn optional_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i32>, D::Error> {
-    Ok(optional_large_bytes(deserializer)?.map(|bytes| bytes.try_into().unwrap_or(i32::MAX)))
-}
-
-/// [`optional_bytes`] for a size that may exceed 2 GiB.
-pub(crate) fn optional_large_bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<i64>, D::Error> {
-    match Option::<IntOrString>::deserialize(deserializer)? {
-        None => Ok(None),
-        Some(IntOrString::Int(bytes)) => Ok(Some(bytes)),
-        Some(IntOrString::String(text)) => match parse_bytes(&text) {
-            Some(bytes) => Ok(Some(bytes.try_into().unwrap_or(i64::MAX))),
+/// Deserializes a size in bytes. A size that does not fit becomes `i64::MAX` instead of an error, so that validation can
+/// reject it with a message that gives the field's range.
+pub(crate) fn bytes<'de, D: Deserializer<'de>>(deserializer: D) -> Result<i64, D::Error> {
+    match IntOrString::deserialize(deserializer)? {
+        IntOrString::Int(bytes) => Ok(bytes),
+        IntOrString::String(text) => match parse_bytes(&text) {
+            Some(bytes) => Ok(bytes.try_into().unwrap_or(i64::MAX)),
             None => Err(D::Error::custom(format!("{text:?} is not a size in bytes"))),
         },
     }
@@ -157,7 +161,7 @@ pub(crate) fn int_or_string(schema: &mut Schema, pattern: &str) {
     schema.insert("maxLength".to_owned(), MAX_LENGTH.into());
 }
 
-/// The schema transform for a field that uses [`optional_bytes`].
+/// The schema transform for a size in bytes.
 pub(crate) fn bytes_schema(schema: &mut Schema) {
     int_or_string(schema, BYTE_QUANTITY);
 }
@@ -190,6 +194,13 @@ mod tests {
             ("1ns", 1),
         ] {
             assert_eq!(parse_duration(text), Some(Duration::from_millis(milliseconds)), "{text}");
+        }
+    }
+
+    #[test]
+    fn durations_are_written_without_fractions() {
+        for text in ["0s", "500ms", "1500ms", "35s", "10m", "90s", "36h", "2d"] {
+            assert_eq!(format_duration(parse_duration(text).unwrap().as_millis().try_into().unwrap()), text);
         }
     }
 

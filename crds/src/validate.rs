@@ -8,7 +8,6 @@ mod accounts;
 pub(crate) mod admission;
 mod clients;
 mod common;
-mod deprecated;
 mod equal_sites;
 mod files;
 mod grants;
@@ -17,6 +16,7 @@ mod notifications;
 mod pairing;
 mod peer;
 mod recovery;
+pub(crate) mod removed;
 mod room;
 mod room_list;
 mod service;
@@ -72,7 +72,7 @@ pub struct Validated<'a> {
     pub rooms: Vec<Accepted<'a, AcceptedRoom>>,
     /// All errors, ordered by kind: services, then peers, then rooms.
     pub problems: Vec<Problem>,
-    /// The warnings about deprecated fields and ineffective entries, ordered like `problems`. They do not prevent an
+    /// The warnings about ineffective fields and entries, ordered like `problems`. They do not prevent an
     /// object from being accepted.
     pub warnings: Vec<Problem>,
 }

@@ -288,10 +288,6 @@ pub struct NetworkingSpec {
     /// The IP family policy of the Service: SingleStack (default), PreferDualStack or RequireDualStack.
     #[serde(default)]
     pub ip_family_policy: IpFamilyPolicy,
-    /// Deprecated: use externalTrafficPolicy: Local to preserve source addresses. false has no effect, and true is
-    /// refused.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub proxy_protocol: Option<bool>,
 }
 
 /// The certificate for direct clients.

@@ -19,7 +19,7 @@ const COMMON_KEYWORDS: [&str; 9] =
 pub(crate) fn update(file: &str) -> Result<String> {
     let (manual, _) = file.split_once(MARKER).ok_or("the last key must be $defs")?;
     let mut definitions = Map::new();
-    for crd in warren_crds::crds() {
+    for crd in warren_crds::crds_without_tombstones() {
         let version = serde_json::to_value(&crd.spec.versions[0])?;
         let mut spec = convert(&version["schema"]["openAPIV3Schema"]["properties"]["spec"]);
         // The charts fill in the required fields of a service and of a room, so the user's values may omit them.

@@ -9,7 +9,7 @@ use crate::k8s::{ByteString, Secret};
 use crate::problem::{Reason, Resource};
 use crate::suggest::closest;
 use crate::validate::Declared;
-use crate::{GROUP, STABLE_VERSION, VERSION};
+use crate::{ALPHA_VERSION, GROUP, VERSION};
 
 /// The fields of `ObjectMeta`. Those that an API server populates are accepted and ignored, so that the output of
 /// `kubectl get -o yaml` can be used.
@@ -84,7 +84,7 @@ pub(super) fn read(node: &Node, declared: &mut Declared) -> Vec<Fault> {
         (api, Some(at)) if is_warren_api(api) => {
             check_unknown_fields(node, "", &ROOT_FIELDS, &mut faults);
             check_metadata(node, &mut faults);
-            schema::check_spec(&SPECS[at], node, &mut faults);
+            schema::check_spec(kind, &SPECS[at], node, &mut faults);
             if faults.is_empty() {
                 match at {
                     0 => deserialize_into(node, &resource, &mut declared.services, &mut faults),
@@ -110,7 +110,7 @@ pub(super) fn read(node: &Node, declared: &mut Declared) -> Vec<Fault> {
 }
 
 fn is_warren_api(api: &str) -> bool {
-    matches!(api.split_once('/'), Some((GROUP, VERSION | STABLE_VERSION)))
+    matches!(api.split_once('/'), Some((GROUP, VERSION | ALPHA_VERSION)))
 }
 
 fn fault(
@@ -132,7 +132,7 @@ fn resource(kind: &str, node: &Node) -> Resource {
 /// Reports an object that is neither a Warren resource nor a Secret. This is an error if it resembles a Warren
 /// resource, and otherwise a warning.
 fn unsupported_kind(node: &Node, api: &str, kind: &str, is_warren_kind: bool) -> Fault {
-    let warren_api = format!("{GROUP}/{STABLE_VERSION}");
+    let warren_api = format!("{GROUP}/{VERSION}");
     let in_group = api == GROUP || api.split_once('/').is_some_and(|(group, _)| group == GROUP);
     if is_warren_api(api) {
         let remedy = match closest(kind, KINDS) {

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
 /// The schemas of the `spec` of a MucService, a FederationPeer and a FederatedRoom.
 pub(super) static SPECS: LazyLock<[FieldSchema; 3]> = LazyLock::new(|| {
@@ -18,9 +18,6 @@ pub(super) static SPECS: LazyLock<[FieldSchema; 3]> = LazyLock::new(|| {
 pub(crate) struct FieldSchema {
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]
     pub type_: Option<String>,
-    /// Only `Deprecated` remains of a description, and only if it starts with that word.
-    #[serde(deserialize_with = "deprecation", skip_serializing_if = "Option::is_none")]
-    description: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nullable: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -57,16 +54,4 @@ pub(crate) struct FieldSchema {
     pub additional_properties: Option<Box<Self>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub properties: Option<BTreeMap<String, Self>>,
-}
-
-impl FieldSchema {
-    /// A deprecated field is left out of "did you mean" hints and lists of valid fields.
-    pub(super) fn is_deprecated(&self) -> bool {
-        self.description.is_some()
-    }
-}
-
-fn deprecation<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
-    const MARK: &str = "Deprecated";
-    Ok(String::deserialize(deserializer)?.starts_with(MARK).then(|| MARK.to_owned()))
 }

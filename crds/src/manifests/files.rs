@@ -194,7 +194,7 @@ mod tests {
 
     use super::*;
 
-    const ROOM: &str = "apiVersion: warren.chat/v1alpha1\nkind: FederatedRoom\nmetadata: {name: tea}\n";
+    const ROOM: &str = "apiVersion: warren.chat/v1\nkind: FederatedRoom\nmetadata: {name: tea}\n";
 
     fn directory() -> tempfile::TempDir {
         let dir = tempfile::tempdir().unwrap();

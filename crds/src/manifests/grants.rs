@@ -26,13 +26,13 @@ pub(super) fn salvage(object: &Value, resource: &Resource, salvaged: &mut Declar
     }
     if object["kind"] == "FederatedRoom" {
         kept["spec"] = json!({"serviceRef": {"name": ""}, "config": {}});
-        copy(&mut kept["spec"], spec, &["affiliations", "groups", "webhooks"]);
+        copy(&mut kept["spec"], spec, &["affiliations", "groups", "openTo", "webhooks"]);
         copy(&mut kept["spec"]["config"], &spec["config"], &["passwordSecretRef"]);
         salvaged.rooms.extend(serde_json::from_value(kept).ok());
     } else if object["kind"] == "MucService" {
         kept["spec"] = json!({"domain": "", "homeDomains": []});
         copy(&mut kept["spec"], spec, &["admins"]);
-        copy(&mut kept["spec"]["clients"], &spec["clients"], &["domain", "accountsSecretRef", "adminGroup"]);
+        copy(&mut kept["spec"]["clients"], &spec["clients"], &["domain", "accountsSecretRef", "adminGroup", "openTo"]);
         salvaged.services.extend(serde_json::from_value(kept).ok());
     }
 }

@@ -1,7 +1,7 @@
 //! Checks a document against its kind's schema, as an API server does, and reports every violation with its location.
 //!
 //! The check covers types, required and unknown fields, enums, bounds and list keys. It does not evaluate patterns or
-//! CEL rules, because `validate` has equivalent checks with better messages. `cel.rs` tests that the two agree.
+//! CEL rules, because `validate` has equivalent checks with better messages.
 
 use super::field_schema::FieldSchema;
 use super::node::{Location, Node, Value};
@@ -9,6 +9,7 @@ use crate::k8s::Time;
 use crate::problem::Reason;
 use crate::suggest::closest;
 use crate::units;
+use crate::validate::removed;
 
 /// A problem at one location in a document.
 #[derive(Debug)]
@@ -21,8 +22,8 @@ pub(super) struct Fault {
 }
 
 /// Checks the `spec` of a document, which every kind requires.
-pub(super) fn check_spec(schema: &FieldSchema, document: &Node, faults: &mut Vec<Fault>) {
-    let mut checker = SchemaChecker { faults };
+pub(super) fn check_spec(kind: &str, schema: &FieldSchema, document: &Node, faults: &mut Vec<Fault>) {
+    let mut checker = SchemaChecker { kind, faults };
     match document.entry("spec") {
         Some(entry) => checker.value(schema, &entry.node, entry.location, "spec"),
         None => checker.missing("spec", document.location),
@@ -30,6 +31,7 @@ pub(super) fn check_spec(schema: &FieldSchema, document: &Node, faults: &mut Vec
 }
 
 struct SchemaChecker<'a> {
+    kind: &'a str,
     faults: &'a mut Vec<Fault>,
 }
 
@@ -93,18 +95,13 @@ impl SchemaChecker<'_> {
     #[expect(clippy::cast_precision_loss, reason = "bounds are small numbers")]
     fn int_or_string(&mut self, schema: &FieldSchema, node: &Node, location: Location, field: &str) {
         match (&node.value, schema.pattern.as_deref().unwrap_or_default()) {
-            // Accept any integer as a duration here. `validate` later rejects every integer except 0, because it has no
-            // unit.
-            (Value::Null, _) | (Value::Integer(_), units::DURATION) => {}
+            // `validate` checks the ranges of durations and sizes, in whichever notation they are written.
+            (Value::Null, _) | (Value::Integer(_), units::DURATION | units::BYTE_QUANTITY) => {}
             (Value::Integer(number), _) => self.range(schema, *number as f64, location, field),
-            (Value::Text(text), units::BYTE_QUANTITY) => {
-                if let Some(bytes) = units::parse_bytes(text) {
-                    self.range(schema, bytes as f64, location, field);
-                } else {
-                    let remedy =
-                        "write a number of bytes, optionally with k, M, G, Ki, Mi or Gi and no space, such as 10Mi";
-                    self.invalid(location, field, format!("{text:?} is not a size"), remedy);
-                }
+            (Value::Text(text), units::BYTE_QUANTITY) if units::parse_bytes(text).is_none() => {
+                let remedy =
+                    "write a number of bytes, optionally with k, M, G, Ki, Mi or Gi and no space, such as 10Mi";
+                self.invalid(location, field, format!("{text:?} is not a size"), remedy);
             }
             (Value::Text(text), units::QUANTITY) if !units::is_quantity(text) => {
                 let remedy = "write a Kubernetes quantity, such as 500m or 512Mi";
@@ -141,9 +138,10 @@ impl SchemaChecker<'_> {
             let path = format!("{field}.{}", entry.key);
             if let Some(property) = properties.get(&entry.key) {
                 self.value(property, &entry.node, entry.location, &path);
+            } else if let Some(remedy) = removed::remedy(self.kind, &path) {
+                self.fault(entry.location, &path, Reason::RemovedField, removed::MESSAGE.to_owned(), remedy);
             } else {
-                let names =
-                    || properties.iter().filter(|(_, field)| !field.is_deprecated()).map(|(name, _)| name.as_str());
+                let names = || properties.keys().map(String::as_str);
                 let remedy = match closest(&entry.key, names()) {
                     Some(suggestion) => format!("did you mean {suggestion:?}?"),
                     None => format!("valid fields of {field}: {}", names().collect::<Vec<_>>().join(", ")),

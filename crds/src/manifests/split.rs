@@ -11,7 +11,6 @@ pub(super) struct RawDocument {
 /// Splits a YAML or JSON file as kubectl does. `---` at the start of a line begins a document, and a file that starts
 /// with `{` may contain several JSON values. Documents that contain only comments are dropped.
 pub(super) fn documents(text: &str) -> Vec<RawDocument> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let documents = if text.trim_start().starts_with('{') { json(text) } else { None };
     documents.unwrap_or_else(|| yaml(text))
 }
@@ -36,7 +35,7 @@ fn json(text: &str) -> Option<Vec<RawDocument>> {
 fn yaml(text: &str) -> Vec<RawDocument> {
     let mut documents = vec![RawDocument { text: String::new(), line_offset: 0 }];
     for (number, line) in text.split_inclusive('\n').enumerate() {
-        let rest = line.strip_prefix("---").filter(|r| r.is_empty() || r.starts_with([' ', '\t', '\r', '\n']));
+        let rest = line.strip_prefix("---").filter(|r| r.is_empty() || r.starts_with([' ', '\t', '\n']));
         match (rest, documents.last_mut()) {
             // Text after `---` on the same line belongs to the new document. Replacing `---` with three spaces keeps
             // the column numbers of that text correct.
@@ -72,8 +71,8 @@ mod tests {
     #[test]
     fn yaml_is_split_at_document_markers() {
         assert_eq!(split_trimmed("a: 1\n---\nb: 2\n"), expect(&[(0, "a: 1"), (1, "b: 2")]));
-        assert_eq!(split_trimmed("\u{feff}---\na: 1\n--- # two\nb: 2"), expect(&[(0, "a: 1"), (2, "# two\nb: 2")]));
-        assert_eq!(split_trimmed("---\n# none\n---\n\n---\r\na: 1\r\n---\n"), expect(&[(4, "a: 1")]));
+        assert_eq!(split_trimmed("---\na: 1\n--- # two\nb: 2"), expect(&[(0, "a: 1"), (2, "# two\nb: 2")]));
+        assert_eq!(split_trimmed("---\n# none\n---\n\n---\na: 1\n---\n"), expect(&[(4, "a: 1")]));
         assert_eq!(split_trimmed("%YAML 1.2\n---\na: 1\n...\n"), expect(&[(1, "a: 1\n...")]));
         assert_eq!(split_trimmed("a: |\n  ---\n  x\n"), expect(&[(0, "a: |\n  ---\n  x")]), "indented: not a marker");
         assert_eq!(split_trimmed("----\n").len(), 1, "four dashes are not a marker");
@@ -83,10 +82,6 @@ mod tests {
     #[test]
     fn json_is_split_into_values() {
         assert_eq!(split_trimmed("{\"a\": 1}\n{\"b\":\n2}\n"), expect(&[(0, "{\"a\": 1}"), (0, "{\"b\":\n2}")]));
-        assert_eq!(
-            split_trimmed("\u{feff} {a: 1}\n---\nb: 2\n"),
-            expect(&[(0, "{a: 1}"), (1, "b: 2")]),
-            "falls back to YAML"
-        );
+        assert_eq!(split_trimmed(" {a: 1}\n---\nb: 2\n"), expect(&[(0, "{a: 1}"), (1, "b: 2")]), "falls back to YAML");
     }
 }

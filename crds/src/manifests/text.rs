@@ -5,51 +5,16 @@ use super::node::{Location, Node, SyntaxError};
 use super::schema::Fault;
 use crate::problem::Reason;
 
-/// Why a file cannot be read as text.
-pub(super) struct Undecodable {
-    pub(super) line: usize,
-    pub(super) message: &'static str,
-    pub(super) remedy: &'static str,
-}
-
-/// Decodes a file. Like kubectl, it accepts UTF-8, and UTF-16 with a byte order mark, which Windows PowerShell writes.
-pub(super) fn decode(bytes: &[u8]) -> Result<String, Undecodable> {
-    let text = match bytes {
-        [0xFF, 0xFE, rest @ ..] => utf16(rest, u16::from_le_bytes)?,
-        [0xFE, 0xFF, rest @ ..] => utf16(rest, u16::from_be_bytes)?,
-        _ => String::from_utf8(bytes.to_vec()).map_err(|error| Undecodable {
-            line: bytes[..error.utf8_error().valid_up_to()].split(|byte| *byte == b'\n').count(),
-            message: "is not UTF-8 text",
-            remedy: "save it as UTF-8",
-        })?,
-    };
-    if let Some((before, _)) = text.split_once('\0') {
-        let message = "contains NUL bytes, as UTF-32 and UTF-16 without a byte order mark do";
-        return Err(Undecodable { line: before.split('\n').count(), message, remedy: "save it as UTF-8" });
+/// Decodes a file, and turns each of YAML's line breaks into LF. Like kubectl, it accepts UTF-8, and UTF-16 with a byte
+/// order mark, which Windows PowerShell writes. The error is the number of the first line that is not text.
+pub(super) fn decode(bytes: &[u8]) -> Result<String, usize> {
+    let (text, _, is_malformed) = encoding_rs::UTF_8.decode(bytes);
+    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    // YAML forbids NUL, but the parser takes it for the end of the document.
+    match text.find(|c| c == '\0' || is_malformed && c == char::REPLACEMENT_CHARACTER) {
+        Some(at) => Err(text[..at].split('\n').count()),
+        None => Ok(text),
     }
-    // YAML counts a lone CR as a line break, but kubectl recognises the document separator `---` only after LF.
-    if let Some((before, _)) = text.split_once("\r---") {
-        return Err(Undecodable {
-            line: before.replace("\r\n", "\n").split(['\r', '\n']).count() + 1,
-            message: "has CR (carriage return) line endings, so --- does not separate its documents",
-            remedy: "save it with LF or CRLF line endings",
-        });
-    }
-    Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
-}
-
-fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Undecodable> {
-    let invalid = |before: &str| Undecodable {
-        line: before.split('\n').count(),
-        message: "has the byte order mark of UTF-16 but is not UTF-16 text",
-        remedy: "save it as UTF-8",
-    };
-    let (units, rest) = bytes.as_chunks::<2>();
-    let mut text = String::new();
-    for character in char::decode_utf16(units.iter().copied().map(unit)) {
-        text.push(character.map_err(|_| invalid(&text))?);
-    }
-    if rest.is_empty() { Ok(text) } else { Err(invalid(&text)) }
 }
 
 /// Returns advice on how to fix a syntax error in `document`, and may correct the error's location or message. Neither

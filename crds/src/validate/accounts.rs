@@ -27,7 +27,7 @@ struct Line {
     weakness: Option<Weakness>,
 }
 
-/// A reason to warn about a plain password. Earlier releases accepted such passwords, so they are not refused.
+/// A reason to warn about a plain password. Refusing it would lock out a user for whom it works.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Weakness {
     /// It looks like the hash of another program, so its text is the password and the intended one does not work.

@@ -4,24 +4,15 @@
 # tests/cluster/tests/system/definitions/agreement.yaml.
 
 MucService:
-- fields: [spec.statusDetail]
-  rule: self == 'Transitions'
-  message: "Sampled was never implemented: delete the field, and use the metrics of the nodes"
-- fields: [spec.deletionPolicy]
-  rule: self == 'Orphan'
-  message: "Cascade was never implemented: delete the field, and set deletionPolicy in each FederatedRoom"
-- fields: [spec.networking.proxyProtocol]
-  rule: "!self"
-  message: "the field was never implemented: use externalTrafficPolicy: Local to preserve source addresses"
 - fields: [spec.limits.maxRooms]
   rule: "false"
-  message: "the field was never implemented: use roomsOfUsers"
+  message: "the field has been removed: use roomsOfUsers"
 - fields: [spec.allowedRooms]
   rule: self.?namespaces.?from.orValue('') != 'All' || !has(self.tenants) || self.tenants.size() == 0
   message: "All would let every other namespace use the tenants' names: write from: Same, or delete the tenants"
 - fields: [spec.allowedRooms.namespaces]
-  rule: self.from != 'Selector' && !has(self.selector)
-  message: "selecting namespaces by label was never implemented: write from: Same or from: All, without a selector"
+  rule: "!has(self.selector)"
+  message: "selector has been removed: list the namespaces in tenants"
 - fields: [spec.domain, "spec.homeDomains[]", "spec.transport.s2s.blocked[]", "spec.recovery.trust[]", spec.recovery.formerHub,
     "spec.equalSites.sites[].domain"]
   rule: &labels "!self.matches('[^.]{64}')"
@@ -129,16 +120,13 @@ MucService:
 FederationPeer:
 - fields: [spec.direction]
   rule: self == 'Both'
-  message: "the field was never implemented: use rooms, and federation.uplink of each FederatedRoom"
+  message: "the field has been removed: use rooms, and federation.uplink of each FederatedRoom"
 - fields: [spec.jidExposure]
   rule: "false"
-  message: "the field was never implemented: set federation.jidExposure in each FederatedRoom"
-- fields: [spec.rooms.onDemand]
-  rule: "!self"
-  message: "the field was never implemented: use theirRooms on the joining site"
+  message: "the field has been removed: set federation.jidExposure in each FederatedRoom"
 - fields: [spec.rooms]
   rule: "!has(self.selector) && !has(self.namespaces)"
-  message: "selector and namespaces were never implemented: list the rooms in localparts"
+  message: "selector and namespaces have been removed: list the rooms in localparts"
 - fields: [spec.domain, "spec.vouch.domains[]"]
   rule: *labels
   message: *labels-message
@@ -214,18 +202,6 @@ FederatedRoom:
 - fields: [spec.localpart]
   rule: "!self.matches('^dm~[a-z2-7]{26}$')"
   message: "the name is reserved for a private conversation: choose another"
-- fields: [spec.federation.jidExposure]
-  rule: self == 'Real'
-  message: "Alias was never implemented: write Real, or do not federate the room"
-- fields: [spec.federation.collision]
-  rule: self == 'Alias'
-  message: "Strict was never implemented: delete the field"
-- fields: [spec.federation.uplink.sync]
-  rule: self == 'WhenOccupied'
-  message: "Mirrored was never implemented: use join: Always"
-- fields: [spec.federation.uplink.profile]
-  rule: self == 'Normal'
-  message: "the field was never implemented: use profile of the FederationPeer"
 - fields: [spec.federation]
   rule: "!(self.?equalSites.orValue(false) && has(self.uplink))"
   message: "a room on equal sites joins only those sites: delete uplink, or equalSites"

@@ -1,7 +1,6 @@
 //! Checks of the fields for direct client access.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 
 use data_encoding::HEXLOWER;
 use sha2::{Digest, Sha256};
@@ -11,18 +10,15 @@ use warren_model::{
     UrgentPosts, Webhook,
 };
 
-use super::common::{DAY, GRACE_RANGE_MS, MINUTE, SECOND, domain, duration, limits, networks};
+use super::common::{domain, limits, networks};
 use super::{accounts, notifications};
+use crate::bounded::Bounded;
 use crate::clients::{ClientsSpec, GroupAffiliation, GroupEntry, GuestsSpec, OidcSpec, ProxySpec, WebhookSpec};
 use crate::problem::{Findings, Reason, Resource};
 use crate::room::FederatedRoom;
 use crate::secrets::Secrets;
 use crate::service::MucService;
 
-pub(super) const LOGIN_TIMEOUT_RANGE_MS: RangeInclusive<u64> = SECOND..=10 * MINUTE;
-pub(super) const OUTAGE_GRACE_RANGE_MS: RangeInclusive<u64> = 0..=365 * DAY;
-pub(super) const SESSION_LIFETIME_RANGE_MS: RangeInclusive<u64> = MINUTE..=365 * DAY;
-pub(super) const REFRESH_INTERVAL_RANGE_MS: RangeInclusive<u64> = SECOND..=DAY;
 /// A token is stored as an unsalted hash, so it must be too long to guess.
 const MIN_TOKEN_CHARS: usize = 16;
 const GROUP_NAME_REMEDY: &str = "write 1 to 256 bytes, without control characters or surrounding white space";
@@ -51,28 +47,20 @@ pub(super) fn service(
         finding.refuse("spec.clients.adminGroup", Reason::InvalidObject, message, GROUP_NAME_REMEDY);
     }
     let default = ClientsConfig::new(domain.clone().unwrap_or_default());
-    let mut timer =
-        |name: &str, value, default, bounds| duration(&format!("spec.clients.{name}"), value, default, bounds, finding);
     let config = ClientsConfig {
-        login_timeout: timer(
-            "loginTimeout",
-            spec.login_timeout.as_ref(),
-            default.login_timeout,
-            &LOGIN_TIMEOUT_RANGE_MS,
-        ),
-        resume_timeout: timer("resumeTimeout", spec.resume_timeout.as_ref(), default.resume_timeout, &GRACE_RANGE_MS),
-        session_lifetime: timer(
-            "sessionLifetime",
-            spec.session_lifetime.as_ref(),
-            default.session_lifetime,
-            &SESSION_LIFETIME_RANGE_MS,
-        ),
-        reconnect_grace: timer(
-            "reconnectGrace",
-            spec.reconnect_grace.as_ref(),
-            default.reconnect_grace,
-            &GRACE_RANGE_MS,
-        ),
+        login_timeout: spec.login_timeout.check("spec.clients.loginTimeout", finding).unwrap_or(default.login_timeout),
+        resume_timeout: spec
+            .resume_timeout
+            .check("spec.clients.resumeTimeout", finding)
+            .unwrap_or(default.resume_timeout),
+        session_lifetime: spec
+            .session_lifetime
+            .check("spec.clients.sessionLifetime", finding)
+            .unwrap_or(default.session_lifetime),
+        reconnect_grace: spec
+            .reconnect_grace
+            .check("spec.clients.reconnectGrace", finding)
+            .unwrap_or(default.reconnect_grace),
         public_url: spec.public_url.as_ref().and_then(|url| origin("spec.clients.publicUrl", url, finding)),
         allowed_origins: (spec.allowed_origins.iter().enumerate())
             .filter_map(|(i, url)| allowed_origin(&format!("spec.clients.allowedOrigins[{i}]"), url, finding))
@@ -191,20 +179,11 @@ fn oidc(spec: &OidcSpec, ns: &str, secrets: &Secrets, finding: &mut Findings) ->
         allowed_groups: spec.allowed_groups.iter().cloned().collect(),
         required_claims: spec.required_claims.clone(),
         admit_anyone: spec.admit_anyone.unwrap_or_default(),
-        refresh_interval: duration(
-            &field("refreshInterval"),
-            spec.refresh_interval.as_ref(),
-            default.refresh_interval,
-            &REFRESH_INTERVAL_RANGE_MS,
-            finding,
-        ),
-        outage_grace: duration(
-            &field("outageGrace"),
-            spec.outage_grace.as_ref(),
-            default.outage_grace,
-            &OUTAGE_GRACE_RANGE_MS,
-            finding,
-        ),
+        refresh_interval: spec
+            .refresh_interval
+            .check(&field("refreshInterval"), finding)
+            .unwrap_or(default.refresh_interval),
+        outage_grace: spec.outage_grace.check(&field("outageGrace"), finding).unwrap_or(default.outage_grace),
         ..default
     };
     if config.lacks_restriction() {
@@ -280,10 +259,10 @@ pub(super) fn groups(entries: &[GroupEntry], finding: &mut Findings) -> BTreeMap
             GroupAffiliation::Admin => Affiliation::Admin,
             GroupAffiliation::Member => Affiliation::Member,
         };
-        if !accounts::is_group_name(name) {
+        if accounts::is_group_name(name) {
+            groups.insert(name.as_str().into(), affiliation);
+        } else {
             finding.refuse(field, Reason::InvalidObject, format!("{name:?} is not a group name"), GROUP_NAME_REMEDY);
-        } else if groups.insert(name.as_str().into(), affiliation).is_some() {
-            finding.refuse(field, Reason::InvalidObject, format!("{name} is listed twice"), "delete one of them");
         }
     }
     groups
@@ -313,10 +292,7 @@ fn webhooks(
         let urgent = urgent_posts(&field("urgent"), spec, finding);
         let (Some(nick), Some(token)) = (nick, token) else { continue };
         let webhook = Webhook { nick: nick.as_str().into(), token_sha256: token_hash(&token), urgent };
-        if webhooks.insert(spec.name.as_str().into(), webhook).is_some() {
-            let message = format!("{} is listed twice", spec.name);
-            finding.refuse(field("name"), Reason::InvalidObject, message, "rename one of them");
-        }
+        webhooks.insert(spec.name.as_str().into(), webhook);
     }
     webhooks
 }

@@ -2,8 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv6Addr};
-use std::ops::RangeInclusive;
-use std::time::Duration;
 
 use jid::NodePart;
 use schemars::JsonSchema;
@@ -11,34 +9,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use warren_model::{IpNetwork, Retention};
 
+use crate::bounded::Bounded;
 use crate::problem::{Findings, Reason};
 use crate::service::ArchiveSpec;
-use crate::types::{DurationText, format_duration};
-
-const MS: u64 = 1;
-pub(super) const SECOND: u64 = 1_000 * MS;
-pub(super) const MINUTE: u64 = 60 * SECOND;
-pub(super) const DAY: u64 = 24 * 60 * MINUTE;
-
-/// The valid range of a response timeout, in milliseconds.
-pub(super) const TIMEOUT_RANGE_MS: RangeInclusive<u64> = 100 * MS..=10 * MINUTE;
-/// The valid range of `failoverAfter`, in milliseconds.
-pub(super) const FAILOVER_RANGE_MS: RangeInclusive<u64> = SECOND..=DAY;
-/// The valid range of `pingInterval`, in milliseconds.
-pub(super) const PING_RANGE_MS: RangeInclusive<u64> = 100 * MS..=MINUTE;
-/// The valid range of `suspectAfter`, in milliseconds: how long a ping to a remote domain may go unanswered before
-/// Warren suspects an outage. With less than one second, a garbage collection pause on the remote server would look
-/// like an outage.
-pub(super) const SUSPECT_RANGE_MS: RangeInclusive<u64> = SECOND..=10 * MINUTE;
-/// The valid range of `domainGrace` and `peeringGrace`, in milliseconds.
-pub(super) const GRACE_RANGE_MS: RangeInclusive<u64> = 0..=DAY;
-/// The valid range of `history.maxAge`, in milliseconds.
-pub(super) const HISTORY_AGE_RANGE_MS: RangeInclusive<u64> = SECOND..=3650 * DAY;
-
-/// The valid range of a non-zero `archive.maxAge`, in milliseconds.
-pub(super) const RETENTION_RANGE_MS: RangeInclusive<u64> = 60 * MINUTE..=3650 * DAY;
-/// The valid range of a non-zero `archive.maxBytes`. A smaller archive might not hold even one message.
-pub(super) const RETENTION_RANGE_BYTES: RangeInclusive<i32> = 100_000..=2_000_000_000;
+use crate::units::parse_duration;
 
 /// Resolves the retention limits. `archives` holds `spec.archive` sections in order of precedence, such as a room's and
 /// then its service's, and each limit comes from the first section that sets it.
@@ -46,16 +20,18 @@ pub(super) const RETENTION_RANGE_BYTES: RangeInclusive<i32> = 100_000..=2_000_00
 /// Only the first section is validated here. The others belong to objects that are validated separately.
 pub(super) fn retention(archives: &[Option<&ArchiveSpec>], finding: &mut Findings) -> Retention {
     if let Some(own) = archives.first().copied().flatten() {
-        check_archive(own, finding);
+        own.max_age.check("spec.archive.maxAge", finding);
+        own.max_messages.check("spec.archive.maxMessages", finding);
+        own.max_bytes.check("spec.archive.maxBytes", finding);
     }
     let all = || archives.iter().flatten();
     let max_age = all().find_map(|archive| archive.max_age.as_ref());
     let max_messages = all().find_map(|archive| archive.max_messages);
     let max_bytes = all().find_map(|archive| archive.max_bytes);
     Retention {
-        max_age: max_age.and_then(DurationText::parse).filter(|age| !age.is_zero()),
-        max_messages: max_messages.and_then(|max| u32::try_from(max).ok()).filter(|max| *max > 0),
-        max_bytes: max_bytes.and_then(|max| u64::try_from(max).ok()).filter(|max| *max > 0),
+        max_age: max_age.and_then(|age| parse_duration(&age.0)).filter(|age| !age.is_zero()),
+        max_messages: max_messages.and_then(|max| u32::try_from(max.0).ok()).filter(|max| *max > 0),
+        max_bytes: max_bytes.and_then(|max| u64::try_from(max.0).ok()).filter(|max| *max > 0),
     }
 }
 
@@ -67,20 +43,6 @@ pub(super) fn unset(archives: &[Option<&ArchiveSpec>]) -> warren_model::Unset {
         max_messages: all().all(|archive| archive.max_messages.is_none()),
         max_bytes: all().all(|archive| archive.max_bytes.is_none()),
         ..warren_model::Unset::default()
-    }
-}
-
-fn check_archive(archive: &ArchiveSpec, finding: &mut Findings) {
-    if archive.max_age.as_ref().is_some_and(|age| age.parse() != Some(Duration::ZERO)) {
-        duration("spec.archive.maxAge", archive.max_age.as_ref(), Duration::ZERO, &RETENTION_RANGE_MS, finding);
-    }
-    if archive.max_messages.is_some_and(|max| !(0..=100_000_000).contains(&max)) {
-        let remedy = "write 1 to 100000000, or 0 for no limit";
-        finding.refuse("spec.archive.maxMessages", Reason::InvalidObject, "the value is out of bounds", remedy);
-    }
-    if archive.max_bytes.is_some_and(|max| max != 0 && !RETENTION_RANGE_BYTES.contains(&max)) {
-        let remedy = "write 100000 to 2000000000, or 0 for no limit";
-        finding.refuse("spec.archive.maxBytes", Reason::InvalidObject, "the value is out of bounds", remedy);
     }
 }
 
@@ -152,8 +114,8 @@ where
     let mut values = serde_json::to_value(spec).unwrap_or_default();
     if let Some(values) = values.as_object_mut() {
         values.retain(|name, value| {
-            let bound = |keyword: &str| schema["properties"][name][keyword].as_u64();
-            let (Some(value), Some(min), Some(max)) = (value.as_u64(), bound("minimum"), bound("maximum")) else {
+            let bound = |keyword: &str| schema["properties"][name][keyword].as_i64();
+            let (Some(value), Some(min), Some(max)) = (value.as_i64(), bound("minimum"), bound("maximum")) else {
                 return true;
             };
             let in_range = (min..=max).contains(&value);
@@ -170,17 +132,9 @@ where
     })
 }
 
-/// Validates a list of domains and rejects duplicates.
+/// Validates a list of domains.
 pub(super) fn domains(field: &str, values: &[String], finding: &mut Findings) -> BTreeSet<Box<str>> {
-    let mut all = BTreeSet::new();
-    for (i, value) in values.iter().enumerate() {
-        let field = format!("{field}[{i}]");
-        let Some(domain) = domain(&field, value, finding) else { continue };
-        if !all.insert(domain) {
-            finding.refuse(field, Reason::InvalidObject, format!("{value} is listed twice"), "delete one of them");
-        }
-    }
-    all
+    values.iter().enumerate().filter_map(|(i, value)| domain(&format!("{field}[{i}]"), value, finding)).collect()
 }
 
 /// Validates a list of networks in CIDR notation.
@@ -203,14 +157,8 @@ pub(super) fn networks(field: &str, values: &[String], finding: &mut Findings) -
 
 /// Validates a localpart and returns it normalised by nodeprep.
 pub(super) fn localpart(field: &str, value: &str, finding: &mut Findings) -> Option<String> {
-    let fits = value.chars().count() <= 256;
     match NodePart::new(value) {
-        Ok(part) if fits => Some(part.as_str().to_owned()),
-        Ok(_) => {
-            let message = "a localpart must be at most 256 characters long";
-            finding.refuse(field, Reason::InvalidLocalpart, message, "shorten it");
-            None
-        }
+        Ok(part) => Some(part.as_str().to_owned()),
         Err(e) => {
             let remedy = if value.contains('@') {
                 "write only the part before the @"
@@ -221,40 +169,4 @@ pub(super) fn localpart(field: &str, value: &str, finding: &mut Findings) -> Opt
             None
         }
     }
-}
-
-/// Validates a duration against `bounds`, which are in milliseconds. Returns `default` if the value is unset or
-/// invalid.
-pub(super) fn duration(
-    field: &str,
-    value: Option<&DurationText>,
-    default: Duration,
-    bounds: &RangeInclusive<u64>,
-    finding: &mut Findings,
-) -> Duration {
-    let Some(text) = value else { return default };
-    let (from, to) = (Duration::from_millis(*bounds.start()), Duration::from_millis(*bounds.end()));
-    let range = format!("{} to {}", format_duration(from), format_duration(to));
-    match text.parse() {
-        Some(d) if (from..=to).contains(&d) => return d,
-        Some(_) => finding.refuse(
-            field,
-            Reason::InvalidObject,
-            format!("{} is out of bounds", text.0),
-            format!("write a duration from {range}"),
-        ),
-        None if text.0.parse::<u64>().is_ok() => finding.refuse(
-            field,
-            Reason::InvalidObject,
-            format!("{} has no unit", text.0),
-            format!("add one of ms, s, m, h, d: {range}"),
-        ),
-        None => finding.refuse(
-            field,
-            Reason::InvalidObject,
-            format!("{:?} is not a duration", text.0),
-            format!("write numbers with the units ms, s, m, h or d and no spaces, such as 1h30m: {range}"),
-        ),
-    };
-    default
 }

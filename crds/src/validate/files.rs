@@ -1,19 +1,15 @@
 //! Checks of the fields for files.
 
-use std::ops::RangeInclusive;
-
 use warren_model::{ClientsConfig, FilesConfig, PeerFiles};
 
 use super::{ValidationContext, namespace};
+use crate::bounded::Bounded;
 use crate::files::FilesSpec;
 use crate::peer::FederationPeer;
 use crate::problem::{Findings, Reason};
 use crate::service::MucServiceSpec;
 use crate::units::{format_bytes, parse_bytes};
 
-pub(super) const MIN_LIMIT_BYTES: u64 = 1 << 10;
-pub(super) const MAX_FILE_BYTES: u64 = 4 << 30;
-pub(super) const MAX_QUOTA_BYTES: u64 = 1 << 50;
 /// A smaller pod may run out of memory while it decodes a large picture.
 const MIN_POD_MEMORY_BYTES: u64 = 512 << 20;
 
@@ -48,10 +44,9 @@ fn limits(spec: &FilesSpec, default: FilesConfig, finding: &mut Findings) -> Fil
     const FILE: &str = "spec.files.maxFileBytes";
     const USER: &str = "spec.files.userQuotaBytes";
     const SITE: &str = "spec.files.siteQuotaBytes";
-    let file = size(FILE, spec.max_file_bytes, MIN_LIMIT_BYTES..=MAX_FILE_BYTES, finding);
-    let user = size(USER, spec.user_quota_bytes, MIN_LIMIT_BYTES..=MAX_QUOTA_BYTES, finding);
-    let site_quota_bytes = size(SITE, spec.site_quota_bytes, MIN_LIMIT_BYTES..=MAX_QUOTA_BYTES, finding)
-        .unwrap_or(default.site_quota_bytes);
+    let file = spec.max_file_bytes.check(FILE, finding);
+    let user = spec.user_quota_bytes.check(USER, finding);
+    let site_quota_bytes = spec.site_quota_bytes.check(SITE, finding).unwrap_or(default.site_quota_bytes);
     let user_quota_bytes = user.unwrap_or(default.user_quota_bytes.max(file.unwrap_or(0)).min(site_quota_bytes));
     let (quota_field, quota) =
         if user_quota_bytes < site_quota_bytes { (USER, user_quota_bytes) } else { (SITE, site_quota_bytes) };
@@ -78,18 +73,7 @@ pub(super) fn peer(object: &FederationPeer, context: &ValidationContext<'_>, fin
         finding.warn("spec.files", Reason::InvalidObject, message, remedy);
     }
     PeerFiles {
-        quota_bytes: size("spec.files.quotaBytes", spec.quota_bytes, 0..=MAX_QUOTA_BYTES, finding),
-        auto_fetch_bytes: size("spec.files.autoFetchBytes", spec.auto_fetch_bytes, 0..=MAX_FILE_BYTES, finding),
+        quota_bytes: spec.quota_bytes.check("spec.files.quotaBytes", finding),
+        auto_fetch_bytes: spec.auto_fetch_bytes.check("spec.files.autoFetchBytes", finding),
     }
-}
-
-/// Returns `None` if the size is unset or out of bounds.
-fn size(field: &str, value: Option<i64>, bounds: RangeInclusive<u64>, finding: &mut Findings) -> Option<u64> {
-    let bytes = u64::try_from(value?).ok().filter(|bytes| bounds.contains(bytes));
-    if bytes.is_none() {
-        let (min, max) = bounds.into_inner();
-        let remedy = format!("write {} to {}, with a unit such as Mi or Gi", format_bytes(min), format_bytes(max));
-        finding.refuse(field, Reason::InvalidObject, "the size is out of bounds", remedy);
-    }
-    bytes
 }

@@ -14,7 +14,7 @@ pub(super) fn check(object: &FederationPeer, context: &ValidationContext<'_>, fi
         let message = format!("Auto measures the compact link, but {obstacle}");
         finding.refuse("spec.profile", Reason::InvalidObject, message, "write Normal, Slow or HF");
     }
-    let bytes = u64::try_from(spec.daily_budget_bytes?).unwrap_or(0);
+    let bytes = u64::try_from(spec.daily_budget_bytes?.0).unwrap_or(0);
     let is_paired = spec.auth.as_ref().is_some_and(|auth| auth.pairing.is_some());
     let (min_bytes, min_text) = match spec.profile {
         LinkProfile::Normal => (4_000_000, "4M"),

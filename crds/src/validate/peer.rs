@@ -1,7 +1,6 @@
 //! Checks of `FederationPeer`.
 
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
 
 use warren_model::backlog::BacklogLimits;
 use warren_model::{
@@ -9,11 +8,9 @@ use warren_model::{
     Vouch,
 };
 
-use super::common::{
-    GRACE_RANGE_MS, RETENTION_RANGE_BYTES, RETENTION_RANGE_MS, TIMEOUT_RANGE_MS, domain, duration, invalid_host_remedy,
-    limits, localpart,
-};
-use super::{ValidationContext, deprecated, files, link, name, namespace, pairing, standby};
+use super::common::{domain, invalid_host_remedy, limits, localpart};
+use super::{ValidationContext, files, link, name, namespace, pairing, removed, standby};
+use crate::bounded::Bounded;
 use crate::peer::{
     BacklogSpec, CatchUp, FederationPeer, FlavourSpec, LinkProfile, PeerPresence, PeerRoomsSpec, PeerTimersSpec,
     RemoteKick, RemoteModeration, VouchSpec,
@@ -35,7 +32,7 @@ pub(super) fn check(
     super::equal_sites::check_peer(object, context, finding);
     let standby = standby::role(object, context, finding);
     pairing::check_overlap(object, context, finding);
-    deprecated::peer(spec, finding);
+    removed::peer(spec, finding);
     warn_vouched_room_domains(object, context, finding);
     let fallback = "the peer may then join only rooms that list it in downlinks";
     let local_rooms = rooms("spec.rooms", spec.rooms.as_ref(), fallback, finding);
@@ -327,10 +324,8 @@ pub(super) fn domains_or_suffixes(at: &str, values: &[String], finding: &mut Fin
                 format!("{value:?} is neither a domain nor a suffix"),
                 "write * only as the whole first label, such as \"*.fleet.example\"",
             );
-        } else if let Some(name) = domain(&field, name, finding)
-            && !entries.insert(format!("{wildcard}{name}").into_boxed_str())
-        {
-            finding.refuse(field, Reason::InvalidObject, format!("{value} is listed twice"), "delete one of them");
+        } else if let Some(name) = domain(&field, name, finding) {
+            entries.insert(format!("{wildcard}{name}").into_boxed_str());
         }
     }
     entries
@@ -378,7 +373,7 @@ fn rooms(at: &str, spec: Option<&PeerRoomsSpec>, fallback: &str, finding: &mut F
             Some(PeerRooms::Only(all))
         }
         (None, true) => Some(PeerRooms::All),
-        // No error is needed here, because `deprecated::peer` already refuses the deprecated field `selector`.
+        // No error is needed here, because `removed::peer` already refuses `selector`.
         (None, false) if spec.selector.is_some() => None,
         (given, _) => {
             let message =
@@ -406,31 +401,21 @@ pub(super) fn admits(peer: &FederationPeer, room: &str) -> bool {
 fn backlog(spec: Option<&BacklogSpec>, finding: &mut Findings) -> BacklogLimits {
     let default = BacklogLimits::default();
     let Some(spec) = spec else { return default };
-    let max_age = duration("spec.backlog.maxAge", spec.max_age.as_ref(), default.max_age, &RETENTION_RANGE_MS, finding);
-    let mut number = |field: &str, value: Option<i32>, bounds: RangeInclusive<i32>| {
-        let value = value?;
-        if !bounds.contains(&value) {
-            let remedy = format!("write {} to {}", bounds.start(), bounds.end());
-            finding.refuse(field, Reason::InvalidObject, "the value is out of bounds", remedy);
-        }
-        u64::try_from(value).ok()
-    };
-    let max_messages = number("spec.backlog.maxMessages", spec.max_messages, 1..=100_000_000);
-    let max_bytes = number("spec.backlog.maxBytes", spec.max_bytes, RETENTION_RANGE_BYTES);
     BacklogLimits {
-        max_age,
-        max_messages: max_messages.unwrap_or(default.max_messages),
-        max_bytes: max_bytes.unwrap_or(default.max_bytes),
+        max_age: spec.max_age.check("spec.backlog.maxAge", finding).unwrap_or(default.max_age),
+        max_messages: spec
+            .max_messages
+            .check("spec.backlog.maxMessages", finding)
+            .map_or(default.max_messages, u64::from),
+        max_bytes: spec.max_bytes.check("spec.backlog.maxBytes", finding).unwrap_or(default.max_bytes),
     }
 }
 
 fn timers(spec: Option<&PeerTimersSpec>, default: PeerTimers, finding: &mut Findings) -> PeerTimers {
     let Some(spec) = spec else { return default };
-    let mut timer =
-        |name: &str, value, default, bounds| duration(&format!("spec.timers.{name}"), value, default, bounds, finding);
     PeerTimers {
-        ack_timeout: timer("ackTimeout", spec.ack_timeout.as_ref(), default.ack_timeout, &TIMEOUT_RANGE_MS),
-        peering_grace: timer("peeringGrace", spec.peering_grace.as_ref(), default.peering_grace, &GRACE_RANGE_MS),
-        retry: timer("retry", spec.retry.as_ref(), default.retry, &TIMEOUT_RANGE_MS),
+        ack_timeout: spec.ack_timeout.check("spec.timers.ackTimeout", finding).unwrap_or(default.ack_timeout),
+        peering_grace: spec.peering_grace.check("spec.timers.peeringGrace", finding).unwrap_or(default.peering_grace),
+        retry: spec.retry.check("spec.timers.retry", finding).unwrap_or(default.retry),
     }
 }

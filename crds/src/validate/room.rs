@@ -8,11 +8,10 @@ use warren_model::{
     Uplink, UrgentPolicy, UrgentSenders,
 };
 
-use super::common::{FAILOVER_RANGE_MS, HISTORY_AGE_RANGE_MS, domain, duration, localpart, retention, unset};
+use super::common::{domain, localpart, retention, unset};
 use super::users::{Domains, affiliations};
-use super::{
-    AcceptedRoom, ValidationContext, clients, deprecated, equal_sites, name, namespace, peer, resource, tenants,
-};
+use super::{AcceptedRoom, ValidationContext, clients, equal_sites, name, namespace, peer, removed, resource, tenants};
+use crate::bounded::Bounded;
 use crate::peer::{FederationPeer, FlavourSpec};
 use crate::problem::{Findings, Reason, Resource};
 use crate::room::{
@@ -20,10 +19,6 @@ use crate::room::{
     RemoteMembersSpec, RoleSpec, UplinkMode, UplinkSpec, UrgentSendersSpec, UrgentSpec, WhenCutSpec,
 };
 use crate::service::{ArchiveSpec, MucService};
-
-/// The maximum number of history messages that a room sends to a joining client. For compatibility, the schema accepts
-/// values up to 1000 and they are reduced to this limit.
-const MAX_HISTORY_MESSAGES: u32 = 500;
 
 pub(super) fn check(
     object: &FederatedRoom,
@@ -53,11 +48,7 @@ pub(super) fn check(
         AnonymitySpec::SemiAnonymous => Anonymity::SemiAnonymous,
         AnonymitySpec::NonAnonymous => Anonymity::NonAnonymous,
     };
-    let max_occupants = settings.max_occupants.and_then(|n| u32::try_from(n).ok().filter(|n| *n > 0));
-    if settings.max_occupants.is_some() && max_occupants.is_none() {
-        let remedy = "write a number from 1 to 10000, or delete the field to use the service's limit";
-        finding.refuse("spec.config.maxOccupants", Reason::InvalidObject, "the limit must be at least 1", remedy);
-    }
+    let max_occupants = settings.max_occupants.check("spec.config.maxOccupants", finding);
     let federation = federation(spec.federation.as_ref(), host, local.as_deref(), context, finding);
     if anonymity == Anonymity::SemiAnonymous {
         check_jid_exposure(object, host, local.as_deref(), context, finding);
@@ -228,24 +219,9 @@ fn not_allowed(target: &Resource, room_namespace: &str, finding: &mut Findings) 
 fn history(spec: Option<&HistorySpec>, retention: &Retention, finding: &mut Findings) -> History {
     let default = History::default();
     let spec = spec.cloned().unwrap_or_default();
-    let max_messages = match spec.max_messages.map(u32::try_from) {
-        None => default.max_messages,
-        Some(Ok(n)) if n <= MAX_HISTORY_MESSAGES => n,
-        Some(Ok(..=1000)) => {
-            let message = "values above 500 are deprecated: a joining client receives at most 500 messages";
-            let remedy = "write 500; clients read older messages from the archive (spec.archive)";
-            finding.warn("spec.config.history.maxMessages", Reason::Deprecated, message, remedy);
-            MAX_HISTORY_MESSAGES
-        }
-        Some(_) => {
-            let message = "the value is out of bounds";
-            finding.refuse("spec.config.history.maxMessages", Reason::InvalidObject, message, "write 0 to 500");
-            default.max_messages
-        }
-    };
-    let max_age = spec.max_age.as_ref().map(|age| {
-        duration("spec.config.history.maxAge", Some(age), std::time::Duration::ZERO, &HISTORY_AGE_RANGE_MS, finding)
-    });
+    let max_messages =
+        spec.max_messages.check("spec.config.history.maxMessages", finding).unwrap_or(default.max_messages);
+    let max_age = spec.max_age.check("spec.config.history.maxAge", finding);
     History {
         max_messages: max_messages.min(retention.max_messages.unwrap_or(u32::MAX)),
         max_age: max_age.into_iter().chain(retention.max_age).min(),
@@ -260,7 +236,7 @@ fn federation(
     finding: &mut Findings,
 ) -> Option<FederationConfig> {
     let spec = spec?;
-    deprecated::federation(spec, finding);
+    removed::federation(spec, finding);
     let uplink = spec.uplink.as_ref().and_then(|u| uplink(u, host, local, context, finding));
     let (mut downlinks, mut remote) = (BTreeSet::new(), BTreeMap::new());
     for (i, downlink) in spec.downlinks.iter().enumerate() {
@@ -277,10 +253,7 @@ fn federation(
                 peer::remote_policy(downlink.remote_kick, downlink.remote_moderation, Some(inherited)),
             );
         }
-        if !downlinks.insert(domain) {
-            let message = format!("{} is listed twice", downlink.peer);
-            finding.refuse(field, Reason::InvalidObject, message, "delete one of them");
-        }
+        downlinks.insert(domain);
     }
     check_required_peers(spec, finding);
     let remote_members = spec.remote_members.map(|members| match members {
@@ -306,12 +279,11 @@ fn only_follows_hub(host: &MucService, context: &ValidationContext<'_>) -> bool 
         && !peers().any(|peer| peer.spec.offers_rooms.unwrap_or_else(|| super::pairing::is_invited(peer)))
 }
 
-/// Checks `federation.required`, the peers that the room's readiness depends on. Each must be listed only once, and
-/// must also appear in `uplink.candidates` or `downlinks`.
+/// Checks `federation.required`, the peers that the room's readiness depends on. Each must also appear in
+/// `uplink.candidates` or `downlinks`.
 fn check_required_peers(spec: &FederationSpec, finding: &mut Findings) {
     let candidates = spec.uplink.iter().flat_map(|u| &u.candidates).map(|c| &c.peer);
     let named: BTreeSet<_> = candidates.chain(spec.downlinks.iter().map(|d| &d.peer)).collect();
-    let mut seen = BTreeSet::new();
     for (i, peer) in spec.required.iter().enumerate() {
         let field = format!("spec.federation.required[{i}]");
         if !named.contains(peer) {
@@ -322,8 +294,6 @@ fn check_required_peers(spec: &FederationSpec, finding: &mut Findings) {
                 "add it to one of them, or delete this entry"
             };
             finding.refuse(field, Reason::InvalidObject, message, remedy);
-        } else if !seen.insert(peer) {
-            finding.refuse(field, Reason::InvalidObject, format!("{peer} is listed twice"), "delete one of them");
         }
     }
 }
@@ -341,7 +311,7 @@ fn uplink(
         let remedy = "write mode: PrimaryReplica, or delete the field";
         finding.refuse("spec.federation.uplink.whenCut", Reason::InvalidObject, message, remedy);
     }
-    let (mut rooms, mut named) = (Vec::new(), BTreeSet::new());
+    let mut rooms = Vec::new();
     for (i, candidate) in spec.candidates.iter().enumerate() {
         let field = format!("spec.federation.uplink.candidates[{i}]");
         let peer = find_peer(&format!("{field}.peer"), &candidate.peer, host, context, finding);
@@ -353,21 +323,9 @@ fn uplink(
             Some(room) => localpart(&format!("{field}.room"), room, finding),
             None => local.map(str::to_owned),
         };
-        if !named.insert(&candidate.peer) {
-            let message = format!("{} is listed twice", candidate.peer);
-            finding.refuse(format!("{field}.peer"), Reason::InvalidObject, message, "delete one of them");
-        } else if let (Some(peer), Some(room)) = (peer, room) {
+        if let (Some(peer), Some(room)) = (peer, room) {
             rooms.extend(BareJid::new(&format!("{room}@{}", peer.spec.domain)).ok());
         }
-    }
-    if spec.candidates.is_empty() {
-        let message = "an uplink needs a candidate";
-        finding.refuse(
-            "spec.federation.uplink.candidates",
-            Reason::InvalidObject,
-            message,
-            "add a candidate, or delete uplink if this room should join no other room",
-        );
     }
     let mut rooms = rooms.into_iter();
     let mut uplink = Uplink::to(rooms.next()?);
@@ -378,8 +336,7 @@ fn uplink(
         WhenCutSpec::Continue => OutagePolicy::Continue,
     });
     let field = "spec.federation.uplink.failoverAfter";
-    uplink.failover_after =
-        duration(field, spec.failover_after.as_ref(), uplink.failover_after, &FAILOVER_RANGE_MS, finding);
+    uplink.failover_after = spec.failover_after.check(field, finding).unwrap_or(uplink.failover_after);
     Some(uplink)
 }
 

@@ -1,24 +1,17 @@
 //! Checks of `MucService`.
 
-use std::ops::RangeInclusive;
-use std::time::Duration;
-
 use warren_model::people::{MAX_NAME_CHARS, clean_name};
 use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset};
 
-use super::common::{
-    GRACE_RANGE_MS, PING_RANGE_MS, SUSPECT_RANGE_MS, TIMEOUT_RANGE_MS, domain, domains, duration, invalid_host_remedy,
-    limits, networks, retention, unset,
-};
-use super::{Declared, ValidationContext, clients, deprecated, files, namespace, users, workload};
+use super::common::{domain, domains, invalid_host_remedy, limits, networks, retention, unset};
+use super::{Declared, ValidationContext, clients, files, namespace, removed, users, workload};
+use crate::bounded::Bounded;
 use crate::k8s::Time;
 use crate::problem::{Findings, Reason};
 use crate::service::{
     ComponentSpec, ContactsSpec, Mechanism, MucService, MucServiceSpec, RoomCreation, S2sSpec, ServiceTimersSpec,
     Transport,
 };
-
-pub(super) const BACKUP_AGE_RANGE_MS: RangeInclusive<u64> = 1000..=365 * 24 * 3_600_000;
 
 pub(super) fn check(
     object: &MucService,
@@ -28,14 +21,6 @@ pub(super) fn check(
     let spec = &object.spec;
     let service_domain = domain("spec.domain", &spec.domain, finding);
     let home_domains = domains("spec.homeDomains", &spec.home_domains, finding);
-    if home_domains.is_empty() && spec.home_domains.is_empty() {
-        finding.refuse(
-            "spec.homeDomains",
-            Reason::InvalidObject,
-            "at least one home domain is required",
-            "list the domains of this site's users; no peer may vouch for them",
-        );
-    }
     for (i, home) in spec.home_domains.iter().enumerate().filter(|(_, home)| **home == spec.domain) {
         finding.refuse(
             format!("spec.homeDomains[{i}]"),
@@ -70,12 +55,10 @@ pub(super) fn check(
             "delete the field, or write transport.s2s",
         );
     }
-    deprecated::service(spec, finding);
+    removed::service(spec, finding);
     workload::check(spec, ns, context, finding);
     let timers = timers(spec.timers.as_ref(), finding);
-    let backup_max_age = spec.backup.as_ref().map(|backup| {
-        duration("spec.backup.maxAge", Some(&backup.max_age), Duration::ZERO, &BACKUP_AGE_RANGE_MS, finding)
-    });
+    let backup_max_age = spec.backup.as_ref().and_then(|backup| backup.max_age.check("spec.backup.maxAge", finding));
     let display_name = spec.display_name.as_deref().map(|name| display_name(name, finding));
     Some(ServiceConfig {
         display_name,
@@ -255,15 +238,7 @@ fn component(
         let message = format!("{host:?} is not a host name or IP address");
         finding.refuse("spec.transport.component.host", Reason::InvalidObject, message, remedy);
     }
-    let port = u16::try_from(spec.port).ok().filter(|p| *p > 0);
-    if port.is_none() {
-        finding.refuse(
-            "spec.transport.component.port",
-            Reason::InvalidObject,
-            format!("{} is not a port", spec.port),
-            "write a number from 1 to 65535",
-        );
-    }
+    let port = spec.port.check("spec.transport.component.port", finding).and_then(|port| port.try_into().ok());
     let secret = context.secrets.resolve(ns, "spec.transport.component.secretRef", &spec.secret_ref, finding);
     Some(ComponentConfig { host: host.clone(), port: port?, secret: secret? })
 }
@@ -271,14 +246,12 @@ fn component(
 fn timers(spec: Option<&ServiceTimersSpec>, finding: &mut Findings) -> ServiceTimers {
     let default = ServiceTimers::default();
     let Some(spec) = spec else { return default };
-    let mut timer =
-        |name: &str, value, default, bounds| duration(&format!("spec.timers.{name}"), value, default, bounds, finding);
     ServiceTimers {
-        ping_interval: timer("pingInterval", spec.ping_interval.as_ref(), default.ping_interval, &PING_RANGE_MS),
-        ping_idle: timer("pingIdle", spec.ping_idle.as_ref(), default.ping_idle, &TIMEOUT_RANGE_MS),
-        suspect_after: timer("suspectAfter", spec.suspect_after.as_ref(), default.suspect_after, &SUSPECT_RANGE_MS),
-        domain_grace: timer("domainGrace", spec.domain_grace.as_ref(), default.domain_grace, &GRACE_RANGE_MS),
-        liveness: timer("liveness", spec.liveness.as_ref(), default.liveness, &TIMEOUT_RANGE_MS),
+        ping_interval: spec.ping_interval.check("spec.timers.pingInterval", finding).unwrap_or(default.ping_interval),
+        ping_idle: spec.ping_idle.check("spec.timers.pingIdle", finding).unwrap_or(default.ping_idle),
+        suspect_after: spec.suspect_after.check("spec.timers.suspectAfter", finding).unwrap_or(default.suspect_after),
+        domain_grace: spec.domain_grace.check("spec.timers.domainGrace", finding).unwrap_or(default.domain_grace),
+        liveness: spec.liveness.check("spec.timers.liveness", finding).unwrap_or(default.liveness),
     }
 }
 

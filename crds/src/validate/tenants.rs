@@ -3,8 +3,9 @@
 use jid::NodePart;
 use warren_model::tenancy::{AddressClaim, NamePattern, Tenant, Tenants, Usage, Violation};
 
-use super::common::{RETENTION_RANGE_BYTES, localpart};
+use super::common::localpart;
 use super::{ValidationContext, namespace};
+use crate::bounded::{ArchiveSize, Bounded, Size};
 use crate::problem::{Findings, Reason};
 use crate::room::{AffiliationSpec, FederatedRoom, FederatedRoomSpec};
 use crate::service::{MucService, NamespacesFrom};
@@ -36,8 +37,8 @@ fn prepared(name: &str) -> String {
     NodePart::new(name).map_or_else(|_| name.to_owned(), |name| name.as_str().to_owned())
 }
 
-fn bytes(limit: i32) -> u64 {
-    u64::try_from(limit).ok().filter(|bytes| *bytes > 0).unwrap_or(u64::MAX)
+fn bytes(limit: ArchiveSize) -> u64 {
+    u64::try_from(limit.0).ok().filter(|bytes| *bytes > 0).unwrap_or(u64::MAX)
 }
 
 fn resolve(spec: &TenantSpec, service: &MucService) -> Tenant {
@@ -62,10 +63,7 @@ pub(super) fn check_service(
     let mut tenants = Tenants::new();
     for (i, spec) in service.spec.allowed_rooms.iter().flat_map(|allowed| &allowed.tenants).enumerate() {
         check_entry(&format!("{FIELD}[{i}]"), spec, service, context, finding);
-        if tenants.insert(spec.namespace.as_str().into(), resolve(spec, service)).is_some() {
-            let message = format!("{} is listed twice", spec.namespace);
-            finding.refuse(format!("{FIELD}[{i}].namespace"), Reason::InvalidObject, message, "merge the entries");
-        }
+        tenants.insert(spec.namespace.as_str().into(), resolve(spec, service));
     }
     check_overlaps(&tenants, finding);
     check_handovers(service, finding);
@@ -103,10 +101,7 @@ fn check_entry(
         let message = format!("there is no FederationPeer {peer:?} in namespace {own:?}");
         finding.warn(format!("{field}.peers[{i}]"), Reason::NeverMatches, message, "add it, or correct the name");
     }
-    if spec.max_archive_bytes.is_some_and(|max| max != 0 && !RETENTION_RANGE_BYTES.contains(&max)) {
-        let remedy = "write 100000 to 2000000000, or 0 for no limit";
-        finding.refuse(format!("{field}.maxArchiveBytes"), Reason::InvalidObject, "the value is out of bounds", remedy);
-    }
+    spec.max_archive_bytes.check(&format!("{field}.maxArchiveBytes"), finding);
 }
 
 fn check_overlaps(tenants: &Tenants, finding: &mut Findings) {
@@ -166,7 +161,7 @@ pub(super) fn check_room(
     let tenant = resolve(entry, service);
     let usage = usage(room, entry);
     if tenant.has_name(name) && tenant.violations(&usage).next().is_none() {
-        if let Some(limit @ 1..) = entry.max_archive_bytes
+        if let Some(Size(limit @ 1..)) = entry.max_archive_bytes
             && room.archive.as_ref().is_none_or(|archive| archive.max_bytes.is_none())
             && is_handed_over(service, name, &entry.namespace)
         {

@@ -18,7 +18,7 @@ use warren_model::{
 use super::*;
 
 fn object<T: serde::de::DeserializeOwned>(kind: &str, name: &str, spec: Value) -> T {
-    let api = "warren.chat/v1alpha1";
+    let api = "warren.chat/v1";
     serde_json::from_value(json!({"apiVersion": api, "kind": kind, "metadata": {"name": name}, "spec": spec})).unwrap()
 }
 
@@ -137,9 +137,8 @@ fn candidates_keep_their_order() {
     assert_eq!(rooms, ["tower@rooms.verona.lit", "elsinore@talk.denmark.lit"]);
     assert_eq!(both.failover_after, Duration::from_mins(2));
 
-    let (_, twice) = uplink(json!([{"peer": "verona"}, {"peer": "verona"}]), "1ms");
-    let fields = ["spec.federation.uplink.candidates[1].peer", "spec.federation.uplink.failoverAfter"];
-    assert_eq!(twice, fields.map(|field| (Reason::InvalidObject, field.to_owned())));
+    let (_, hasty) = uplink(json!([{"peer": "verona"}]), "1ms");
+    assert_eq!(hasty, [(Reason::InvalidObject, "spec.federation.uplink.failoverAfter".to_owned())]);
 }
 
 #[test]
@@ -289,7 +288,7 @@ fn room_is_rejected_if_its_peer_or_service_is_invalid() {
     assert_eq!(room.reason, Reason::PeerNotFound);
     assert_eq!(room.because, Some(Resource::new("FederationPeer", "default", "denmark")));
 
-    declared.services[0].spec.home_domains.clear();
+    declared.services[0].spec.home_domains.push("Wonderland.lit".to_owned());
     let validated = validate(&declared);
     assert_eq!((validated.services.len(), validated.rooms.len()), (0, 0));
     assert!(
@@ -339,7 +338,7 @@ fn service_limits_override_only_the_given_defaults() {
     };
     let wanted = ServiceLimits { max_stanza_depth: 17, max_occupants: 3, ..ServiceLimits::default() };
     assert_eq!(limits(json!({"maxStanzaDepth": 17, "maxOccupants": 3})), (Some(wanted), None));
-    assert_eq!(limits(json!({"maxOccupants": -1})), (None, Some("spec.limits".to_owned())));
+    assert_eq!(limits(json!({"maxOccupants": -1})), (None, Some("spec.limits.maxOccupants".to_owned())));
 }
 
 #[test]
@@ -353,7 +352,7 @@ fn peer_limits_reach_the_configuration() {
     };
     let wanted = PeerLimits { stanzas_per_second: Some(50), max_rooms: Some(3), ..PeerLimits::default() };
     assert_eq!(limits(json!({"stanzasPerSecond": 50, "maxRooms": 3})), (Some(wanted), None));
-    assert_eq!(limits(json!({"bytesPerSecond": -1})), (None, Some("spec.limits".to_owned())));
+    assert_eq!(limits(json!({"bytesPerSecond": -1})), (None, Some("spec.limits.bytesPerSecond".to_owned())));
 }
 
 #[test]

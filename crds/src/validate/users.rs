@@ -1,7 +1,7 @@
 //! Checks of the lists that name users: a room's affiliations and a service's administrators.
 //!
 //! An entry may be a valid JID and still be unable to match the intended users, such as `*.example.net`. It gets a
-//! warning instead of an error, because earlier releases accepted it.
+//! warning instead of an error, because the JID may be meant as it is.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -84,5 +84,11 @@ metadata: {name: outdated}
 spec:
   serviceRef: {name: rooms}
   config: {history: {maxMessages: 1000}}
+  federation: {jidExposure: Real, collision: Strict}
+---
+apiVersion: warren.chat/v1
+kind: FederatedRoom
+metadata: {name: wildcard}
+spec:
+  serviceRef: {name: rooms}
   affiliations: {entries: [{jid: "*.example", affiliation: Outcast}]}
-  federation: {jidExposure: Alias}

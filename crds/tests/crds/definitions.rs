@@ -27,12 +27,12 @@ fn the_checked_in_yaml_is_current() {
 }
 
 #[test]
-fn v1_is_served_with_the_schema_of_the_storage_version() {
+fn v1alpha1_is_served_with_the_schema_of_the_storage_version() {
     for crd in warren_crds::crds() {
-        let [stable, stored] = &crd.spec.versions[..] else { panic!("{} needs two versions", crd.spec.names.kind) };
-        assert_eq!((&*stored.name, stored.served, stored.storage), ("v1alpha1", true, true));
-        assert_eq!((&*stable.name, stable.served, stable.storage), ("v1", true, false));
-        assert!(json!(stored.schema) == without_descriptions(json!(stable.schema)) && crd.spec.conversion.is_none());
+        let [stored, alpha] = &crd.spec.versions[..] else { panic!("{} needs two versions", crd.spec.names.kind) };
+        assert_eq!((&*stored.name, stored.served, stored.storage), ("v1", true, true));
+        assert_eq!((&*alpha.name, alpha.served, alpha.storage), ("v1alpha1", true, false));
+        assert!(json!(alpha.schema) == without_descriptions(json!(stored.schema)) && crd.spec.conversion.is_none());
     }
 }
 
@@ -51,14 +51,6 @@ fn definitions_fit_in_the_annotation_of_a_client_side_apply() {
         let bytes = serde_json::to_string(&crd).unwrap().replace(['<', '>', '&'], r"\u0000").len();
         assert!(bytes < MAX_ANNOTATION_BYTES * 9 / 10, "{}: {bytes} bytes", crd.spec.names.kind);
     }
-}
-
-#[test]
-fn the_reference_lists_deprecated_fields_apart() {
-    let page = warren_crds::reference();
-    let (current, deprecated) = page.split_once("## Deprecated fields").unwrap();
-    assert!(!current.contains("| Deprecated") && current.contains("| `federation.uplink.join` |"));
-    assert!(deprecated.contains("| FederatedRoom | `federation.uplink.sync` |"));
 }
 
 fn walk(path: &str, schema: &JSONSchemaProps, visit: &mut impl FnMut(&str, &JSONSchemaProps)) {
@@ -135,12 +127,11 @@ fn limits_are_the_same_in_model_api_and_docs() {
     // This one is serialised only if it is stated.
     model.insert("storeBytes".to_owned(), defaults.store_bytes.into());
     model.sort_keys();
-    let crds = warren_crds::crds();
+    let crds = warren_crds::crds_without_tombstones();
     let service = crds.iter().find(|crd| crd.spec.names.kind == "MucService").unwrap();
     let root = service.spec.versions[0].schema.as_ref().unwrap().open_api_v3_schema.as_ref().unwrap();
     let limits = &root.properties.as_ref().unwrap()["spec"].properties.as_ref().unwrap()["limits"];
-    let mut api = limits.properties.clone().unwrap();
-    api.retain(|_, field| !field.description.as_ref().unwrap().starts_with("Deprecated"));
+    let api = limits.properties.as_ref().unwrap();
     assert!(api.keys().eq(model.keys()), "MucService.spec.limits has {:?}, the model {:?}", api.keys(), model.keys());
 
     let page = include_str!("../../../docs/reference/limits.md");

@@ -1,7 +1,8 @@
-//! Tests of the generated definitions, the examples and the manifest reader.
+//! Tests of the generated definitions, the examples, the releases' manifests and the manifest reader.
 
 #![allow(clippy::unwrap_used, reason = "test helpers may panic")]
 
 mod definitions;
 mod examples;
 mod manifests;
+mod releases;

@@ -10,7 +10,7 @@ use warren_model::{
 };
 
 const SERVICE: &str = "\
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {name: rooms}
 spec:
@@ -36,7 +36,7 @@ fn report(read: &Manifests) -> String {
 #[test]
 fn both_api_versions_give_the_same_objects() {
     let objects = |text: &str| parse(&[("a.yaml", text)]).into_objects().unwrap();
-    assert_eq!(objects(&SERVICE.replace("/v1alpha1", "/v1")), objects(SERVICE));
+    assert_eq!(objects(&SERVICE.replace("warren.chat/v1", "warren.chat/v1alpha1")), objects(SERVICE));
 }
 
 /// Reads the manifests in `tests/broken`, which contain every kind of mistake, and compares the diagnostics with a
@@ -72,7 +72,8 @@ fn report_for_broken_manifests_matches_the_golden_file() {
 
 #[test]
 fn valid_manifests_are_built() {
-    let room = "{apiVersion: warren.chat/v1alpha1, kind: FederatedRoom, metadata: {name: tea}, spec: {serviceRef: {name: rooms}}}";
+    let room =
+        "{apiVersion: warren.chat/v1, kind: FederatedRoom, metadata: {name: tea}, spec: {serviceRef: {name: rooms}}}";
     let objects = parse(&[("a.yaml", SERVICE), ("b.yaml", room)]).into_objects().unwrap();
     let [service, tea] = objects.as_slice() else { panic!("{objects:?}") };
     assert_eq!((service.name.kind, tea.name.kind), (ObjectKind::MucService, ObjectKind::FederatedRoom));
@@ -100,11 +101,11 @@ fn a_directory_is_read_as_kubectl_reads_it() {
     write("service.yaml", &format!("\u{feff}# comment\n---\n---\n{SERVICE}---\n# nothing\n"));
     write(
         "a.yml",
-        "{apiVersion: warren.chat/v1alpha1, kind: FederatedRoom, metadata: {name: a}, spec: {serviceRef: {name: rooms}}}",
+        "{apiVersion: warren.chat/v1, kind: FederatedRoom, metadata: {name: a}, spec: {serviceRef: {name: rooms}}}",
     );
     write(
         "b.json",
-        r#"{"apiVersion": "v1", "kind": "List", "items": [{"apiVersion": "warren.chat/v1alpha1", "kind": "FederatedRoom",
+        r#"{"apiVersion": "v1", "kind": "List", "items": [{"apiVersion": "warren.chat/v1", "kind": "FederatedRoom",
             "metadata": {"name": "b", "uid": "u", "resourceVersion": "7", "generation": 3, "creationTimestamp": null},
             "spec": {"serviceRef": {"name": "rooms"}, "federation": null, "deletionPolicy": "Destroy"}}]}"#,
     );
@@ -159,15 +160,14 @@ fn long_lists_are_read_and_non_list_items_are_rejected() {
     let rooms: Vec<_> = (0..5000)
         .map(|i| {
             format!(
-                "{{apiVersion: warren.chat/v1alpha1, kind: FederatedRoom, metadata: {{name: r{i}}}, \
+                "{{apiVersion: warren.chat/v1, kind: FederatedRoom, metadata: {{name: r{i}}}, \
                  spec: {{serviceRef: {{name: rooms}}, title: T, affiliations: {{entries: [\
                  {{jid: alice@wonderland.lit, affiliation: Owner}}, {{jid: hatter@wonderland.lit, affiliation: Admin}}, \
                  {{jid: hare@wonderland.lit, affiliation: Member}}]}}, config: {{moderated: true, membersOnly: true}}}}}}"
             )
         })
         .collect();
-    let list =
-        format!("{{apiVersion: warren.chat/v1alpha1, kind: FederatedRoomList, items: [\n{}\n]}}", rooms.join(",\n"));
+    let list = format!("{{apiVersion: warren.chat/v1, kind: FederatedRoomList, items: [\n{}\n]}}", rooms.join(",\n"));
     let read = parse(&[("a.yaml", SERVICE), ("b.yaml", &list)]);
     assert_eq!(report(&read), "");
     assert_eq!(read.into_objects().unwrap().len(), 5001);
@@ -181,8 +181,9 @@ fn long_lists_are_read_and_non_list_items_are_rejected() {
 #[test]
 fn each_error_is_reported_once() {
     let wrong = SERVICE.replace("homeDomains", "homeDomain");
-    let room = "{apiVersion: warren.chat/v1alpha1, kind: FederatedRoom, metadata: {name: tea}, spec: {serviceRef: {name: rooms}}}";
-    let peer = "{apiVersion: warren.chat/v1alpha1, kind: FederationPeer, metadata: {name: p}, spec: {domain: a.lit, vouch: {any: true}}}";
+    let room =
+        "{apiVersion: warren.chat/v1, kind: FederatedRoom, metadata: {name: tea}, spec: {serviceRef: {name: rooms}}}";
+    let peer = "{apiVersion: warren.chat/v1, kind: FederationPeer, metadata: {name: p}, spec: {domain: a.lit, vouch: {any: true}}}";
     let read = parse(&[("a.yaml", &wrong), ("b.yaml", room), ("c.yaml", peer)]);
     let named: Vec<_> = read.diagnostics.iter().map(|d| (d.resource.clone(), d.field.as_str())).collect();
     let rooms = || Some(Resource::new("MucService", "default", "rooms"));
@@ -198,7 +199,7 @@ fn peer_domains_must_be_unique_across_manifest_namespaces() {
         .replace("rooms.wonderland.lit", "b.wonderland.lit");
     let peer = |ns: &str| {
         format!(
-            "{{apiVersion: warren.chat/v1alpha1, kind: FederationPeer, metadata: {{name: p, namespace: {ns}}}, \
+            "{{apiVersion: warren.chat/v1, kind: FederationPeer, metadata: {{name: p, namespace: {ns}}}, \
              spec: {{domain: talk.denmark.lit, vouch: {{any: true}}}}}}"
         )
     };
@@ -234,7 +235,7 @@ fn site([service, peer, room]: [&str; 3]) -> Manifests {
         ("FederatedRoom", format!("serviceRef: {{name: a}}, {room}")),
     ];
     let documents = documents.map(|(kind, spec)| {
-        format!("---\napiVersion: warren.chat/v1alpha1\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}\n")
+        format!("---\napiVersion: warren.chat/v1\nkind: {kind}\nmetadata: {{name: a}}\nspec: {{{spec}}}\n")
     });
     parse(&[("site.yaml", &documents.concat())])
 }

@@ -31,7 +31,7 @@ fn crd(definition: &Value) -> Value {
     let versions = served.map(|mut version| {
         let mut schema = version["schema"]["openAPIV3Schema"].take();
         // The other version has the same fields, without descriptions.
-        if version["name"] == warren_crds::STABLE_VERSION {
+        if version["name"] == warren_crds::VERSION {
             add_documented_defaults(&mut schema);
         }
         let columns = list(&version["additionalPrinterColumns"]);

@@ -122,17 +122,24 @@ fn encodings_and_line_endings_of_windows_give_the_same_objects() {
     let expected = read(text.clone()).into_objects().unwrap();
     let windows = format!("\u{feff}{}", text.replace('\n', "\r\n"));
     let utf16 = |unit: fn(u16) -> [u8; 2]| windows.encode_utf16().flat_map(unit).collect::<Vec<_>>();
-    for bytes in [utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), windows.clone().into_bytes()] {
+    for bytes in
+        [utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), windows.clone().into(), text.replace('\n', "\r").into()]
+    {
         assert_eq!(read(bytes).into_objects().unwrap(), expected);
     }
-    assert_single_diagnostic(&read(&utf16(u16::to_le_bytes)[2..2 * 10]), Severity::Error, "", "UTF-16");
+    let windows_1252 = encoding_rs::WINDOWS_1252.encode(&text).0.into_owned();
+    let utf32 = windows.chars().flat_map(|c| u32::from(c).to_le_bytes()).collect();
+    let without_mark = utf16(u16::to_le_bytes)[2..2 * 10].to_vec();
+    let zero_filled = text.replace("Café", "\0\0\0\0").into_bytes();
+    for (bytes, line) in [(windows_1252, 24), (utf32, 1), (without_mark, 1), (zero_filled, 24)] {
+        assert_eq!(assert_single_diagnostic(&read(bytes), Severity::Error, "", "save it as UTF-8").line, Some(line));
+    }
 }
 
 #[test]
 fn errors_in_the_layout_name_the_line_and_the_cause() {
     let text = Site::default().text();
     for (text, line, cause) in [
-        (text.replace('\n', "\r"), 10, "CR (carriage return) line endings"),
         (text.replacen("---\n", "", 1), 10, "the separator --- is missing"),
         (text.replace("  vouch", "\tvouch"), 16, "tabs"),
         (room("title: Support: billing").text(), 24, "contains a colon"),
@@ -146,10 +153,27 @@ fn errors_in_the_layout_name_the_line_and_the_cause() {
 }
 
 #[test]
-fn a_single_document_with_cr_line_endings_is_not_read_as_one_comment() {
-    let text = Site::default().text();
-    let (service, _) = text.split_once("---").unwrap();
-    assert_eq!(read(service.replace('\n', "\r")).into_objects().unwrap().len(), 1);
+fn repeated_entries_and_empty_lists_are_refused() {
+    for (site, field, cause) in [
+        (
+            room("groups: [{name: a, affiliation: Member}, {name: a, affiliation: Owner}]"),
+            "spec.groups[1]",
+            "same name",
+        ),
+        (service("recovery: {id: a, trust: [a.lit, a.lit]}"), "spec.recovery.trust[1]", "same value"),
+        (room("federation: {uplink: {candidates: []}}"), "spec.federation.uplink.candidates", "at least 1"),
+    ] {
+        assert_single_diagnostic(&site.read(), Severity::Error, field, cause);
+    }
+}
+
+#[test]
+fn a_misspelt_field_ends_no_access_of_other_domains() {
+    let grants = |typo: &str| {
+        let service = format!("clients: {{domain: example.org, openTo: [a.lit]}}\n{typo}");
+        Site { service: &service, peer: "", room: &format!("openTo: [b.lit]\n{typo}") }.read().grants([])
+    };
+    assert!(grants("titel: Tea") == grants(""));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Tests that read manifests from text and inspect the diagnostics and the built objects.
 
 mod input;
-mod released;
+mod removed;
 mod users;
 
 use warren_model::{Body, RoomConfig, ServiceConfig};
@@ -24,7 +24,7 @@ impl Site<'_> {
         format!(
             "\
 # One site.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {{name: chat}}
 spec:
@@ -33,7 +33,7 @@ spec:
   transport: {{s2s: {{mechanisms: [External]}}}}
   {service}
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederationPeer
 metadata: {{name: net}}
 spec:
@@ -41,7 +41,7 @@ spec:
   vouch: {{domains: [example.net]}}
   {peer}
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata: {{name: lobby}}
 spec:

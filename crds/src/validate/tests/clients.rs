@@ -160,11 +160,7 @@ fn errors_in_the_accounts_secret_name_the_line_without_quoting_it() {
 
 #[test]
 fn invalid_room_fields_are_refused() {
-    let (group, hook) =
-        (json!({"name": "a", "affiliation": "Member"}), json!({"name": "a", "tokenSecretRef": secret("token")}));
     for (room, field) in [
-        (json!({"groups": [group, group]}), "spec.groups[1].name"),
-        (json!({"webhooks": [hook, hook]}), "spec.webhooks[1].name"),
         (
             json!({"webhooks": [{"name": "a", "tokenSecretRef": secret("short")}]}),
             "spec.webhooks[0].tokenSecretRef.key",

@@ -64,15 +64,26 @@ fn schema_rules(select: &dyn Fn(&str) -> bool) -> BTreeSet<(String, String, Stri
 fn every_rule_has_a_test_case() {
     let rows: BTreeSet<_> =
         CASES.iter().map(|row| (row.kind.to_owned(), row.field.to_owned(), row.message.to_owned())).collect();
-    // The module `agreement` covers these.
+    // The module `agreement` covers these, and the types that generate the rules for ranges.
     let repeated = warren_crds::admission_rules();
-    let rules = schema_rules(&|rule| !repeated.contains(rule));
+    let mut rules = schema_rules(&|rule| !repeated.contains(rule));
+    rules.retain(|(_, _, message)| !message.starts_with("out of bounds"));
     let untested: Vec<_> = rules.difference(&rows).collect();
     let stale: Vec<_> = rows.difference(&rules).collect();
     assert!(
         untested.is_empty() && stale.is_empty(),
         "rules without a case: {untested:#?}\ncases without a rule: {stale:#?}"
     );
+}
+
+/// Manifest files pass no API server. The reader checks their metadata, and they have no earlier version.
+#[test]
+fn validator_repeats_every_rule_on_a_new_spec() -> Result<()> {
+    for row in CASES.iter().filter(|row| !row.update && !row.field.is_empty()) {
+        let (good, bad) = valid_and_invalid(row, "default", 0);
+        ensure!(agreement::validator_accepts(good)? && !agreement::validator_accepts(bad)?, "{}", row.message);
+    }
+    Ok(())
 }
 
 /// Checks that the API server's error contains the rule's message and the path of its field. For a rule on the whole
@@ -137,7 +148,7 @@ fn schemas_accept_valid_objects_and_reject_invalid_ones() {
         check_that_null_counts_as_absent(cluster).await?;
         check_examples(cluster).await?;
         check_invalid_fields(cluster).await?;
-        check_units_and_deprecated_fields(cluster).await
+        check_units(cluster).await
     });
 }
 
@@ -203,27 +214,22 @@ async fn check_invalid_fields(cluster: &Cluster) -> Result<()> {
     Ok(())
 }
 
-async fn check_units_and_deprecated_fields(cluster: &Cluster) -> Result<()> {
+async fn check_units(cluster: &Cluster) -> Result<()> {
     let namespace = cluster.namespace("units").await?;
     let kubectl = cluster.kubectl();
-    let uplink = json!({"sync": "WhenOccupied", "profile": "Normal", "candidates": [{"peer": "denmark"}]});
-    for (kind, spec, accepted) in [
-        ("MucService", json!({"archive": {"maxAge": 0, "maxBytes": "10Mi"}}), true),
-        ("MucService", json!({"archive": {"maxAge": "1h30m", "maxBytes": 100_000}}), true),
-        ("MucService", json!({"timers": {"pingIdle": "1.5s"}, "limits": {"maxStanzaBytes": "256Ki"}}), true),
-        ("MucService", json!({"resources": {"limits": {"cpu": 2, "memory": "1e9"}}}), true),
-        ("MucService", json!({"statusDetail": "Transitions", "deletionPolicy": "Orphan"}), true),
-        ("FederationPeer", json!({"direction": "Both", "rooms": {"all": true, "onDemand": false}}), true),
-        ("FederatedRoom", json!({"federation": {"jidExposure": "Real", "collision": "Alias", "uplink": uplink}}), true),
-        ("FederatedRoom", json!({"config": {"history": {"maxMessages": 1000}}}), true),
-        ("MucService", json!({"archive": {"maxAge": 30}}), false),
-        ("MucService", json!({"archive": {"maxAge": "30 days"}}), false),
-        ("MucService", json!({"archive": {"maxBytes": "10MB"}}), false),
-        ("MucService", json!({"archive": {"maxBytes": true}}), false),
-        ("MucService", json!({"limits": {"maxStanzaBytes": 1}}), false),
+    for (spec, accepted) in [
+        (json!({"archive": {"maxAge": 0, "maxBytes": "10Mi"}}), true),
+        (json!({"archive": {"maxAge": "1h30m", "maxBytes": 100_000}}), true),
+        (json!({"timers": {"pingIdle": "1.5s"}, "limits": {"maxStanzaBytes": "256Ki"}}), true),
+        (json!({"resources": {"limits": {"cpu": 2, "memory": "1e9"}}}), true),
+        (json!({"archive": {"maxAge": 30}}), false),
+        (json!({"archive": {"maxAge": "30 days"}}), false),
+        (json!({"archive": {"maxBytes": "10MB"}}), false),
+        (json!({"archive": {"maxBytes": true}}), false),
+        (json!({"limits": {"maxStanzaBytes": 1}}), false),
     ] {
         let change = json!({"metadata": {"namespace": namespace.name(), "name": "one"}, "spec": spec});
-        let output = kubectl.output(&APPLY, &merged(&base(kind), &change).to_string()).await?;
+        let output = kubectl.output(&APPLY, &merged(&base("MucService"), &change).to_string()).await?;
         ensure!(output.ok == accepted, "{spec}: {output:?}");
     }
     Ok(())

@@ -1,15 +1,16 @@
 //! Tests the CEL rules that repeat the validator's checks, with the values in `agreement.yaml`.
 
 use std::collections::BTreeMap;
+use std::fs;
 
 use anyhow::{Context, Result, bail, ensure};
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::CustomResourceDefinition;
 use kube::api::{DeleteParams, Patch, PatchParams, PostParams};
-use kube::{Api, Client, CustomResourceExt, ResourceExt};
+use kube::{Api, Client, ResourceExt};
 use serde::Deserialize;
 use serde_json::{Value, from_value, json};
 use warren_cluster::{Cluster, eventually, run, shared};
-use warren_crds::{Declared, FederatedRoom, FederationPeer, MucService, Reason};
+use warren_crds::{Declared, Reason};
 
 use super::rules::{base, merged};
 use super::{DRY_RUN, api, schema_rules};
@@ -20,9 +21,12 @@ struct Row {
     #[serde(default)]
     with: BTreeMap<String, Value>,
     fields: Vec<String>,
+    #[serde(default)]
     valid: Vec<Value>,
     #[serde(default)]
     invalid: Vec<Value>,
+    #[serde(default)]
+    stored: Vec<Value>,
 }
 
 struct Case {
@@ -32,16 +36,16 @@ struct Case {
     is_valid: bool,
 }
 
-fn cases() -> Result<Vec<Case>> {
+fn cases(values: fn(&Row) -> &[Value], is_valid: bool) -> Result<Vec<Case>> {
     let table: BTreeMap<String, Vec<Row>> = serde_saphyr::from_str(include_str!("agreement.yaml"))?;
     let mut cases = Vec::new();
     for (kind, row) in table.iter().flat_map(|(kind, rows)| rows.iter().map(move |row| (kind, row))) {
         for field in &row.fields {
-            for value in row.valid.iter().chain(&row.invalid) {
-                let name = format!("case-{}", cases.len());
+            for value in values(row) {
+                let name = format!("{is_valid}-{}", cases.len());
                 let mut object = merged(&base(kind), &json!({"metadata": {"name": name}, "spec": row.with}));
                 *field.split('.').fold(&mut object["spec"], descend) = value.clone();
-                cases.push(Case { kind: kind.clone(), name, object, is_valid: row.valid.contains(value) });
+                cases.push(Case { kind: kind.clone(), name, object, is_valid });
             }
         }
     }
@@ -57,12 +61,11 @@ fn descend<'a>(parent: &'a mut Value, step: &str) -> &'a mut Value {
 }
 
 /// Whether the validator finds no fault in the object, apart from missing Secrets.
-fn validator_accepts(case: &Case) -> Result<bool> {
+pub fn validator_accepts(object: Value) -> Result<bool> {
     let s2s = json!({"metadata": {"name": "rooms"}, "spec": {"transport": {"component": null, "s2s": {"mechanisms": ["External"]}}}});
     let mut declared =
         Declared { services: vec![from_value(merged(&base("MucService"), &s2s))?], ..Declared::default() };
-    let object = case.object.clone();
-    match case.kind.as_str() {
+    match object["kind"].as_str().context("a kind")? {
         "MucService" => declared.services = vec![from_value(object)?],
         "FederationPeer" => declared.peers = vec![from_value(object)?],
         _ => {
@@ -93,9 +96,9 @@ fn api_server_and_validator_accept_the_same_values() {
         let repeated = warren_crds::admission_rules();
         let mut untested = schema_rules(&|rule| repeated.contains(rule));
         let mut failures = Vec::new();
-        for case in cases()? {
+        for case in cases(|row| &row.valid, true)?.into_iter().chain(cases(|row| &row.invalid, false)?) {
             let error = rejection(&client, namespace.name(), &case).await?;
-            let accepted = validator_accepts(&case)?;
+            let accepted = validator_accepts(case.object.clone())?;
             if error.is_none() != case.is_valid || accepted != case.is_valid {
                 failures.push(format!("{}: validator accepts: {accepted}, API server: {error:?}", case.object["spec"]));
             }
@@ -111,7 +114,7 @@ fn api_server_and_validator_accept_the_same_values() {
 }
 
 /// Replaces the schemas, and waits until the API server `accepts` or rejects one of `cases` for each.
-async fn install(client: &Client, crds: [CustomResourceDefinition; 3], cases: &[Case], accepts: bool) -> Result<()> {
+async fn install(client: &Client, crds: Vec<CustomResourceDefinition>, cases: &[Case], accepts: bool) -> Result<()> {
     let definitions: Api<CustomResourceDefinition> = Api::all(client.clone());
     for crd in crds {
         let patch = Patch::Merge(json!({"spec": {"versions": crd.spec.versions}}));
@@ -125,6 +128,30 @@ async fn install(client: &Client, crds: [CustomResourceDefinition; 3], cases: &[
         .await?;
     }
     Ok(())
+}
+
+/// The CRDs of the last release without their CEL rules, so that they accept what any release has stored.
+fn lenient_crds() -> Result<Vec<CustomResourceDefinition>> {
+    fn remove_rules(schema: &mut Value) {
+        match schema {
+            Value::Array(items) => items.iter_mut().for_each(remove_rules),
+            Value::Object(keywords) => {
+                keywords.remove("x-kubernetes-validations");
+                keywords.values_mut().for_each(remove_rules);
+            }
+            _ => {}
+        }
+    }
+    let releases = fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../releases"))?;
+    let mut snapshots =
+        releases.filter_map(|release| fs::read_dir(release.ok()?.path().join("interface/crds/yaml")).ok());
+    let mut crds = Vec::new();
+    for file in snapshots.next().context("a release with an interface")? {
+        let mut crd = serde_saphyr::from_str(&fs::read_to_string(file?.path())?)?;
+        remove_rules(&mut crd);
+        crds.push(from_value(crd)?);
+    }
+    Ok(crds)
 }
 
 /// A patch of valid fields beside the refused value.
@@ -142,23 +169,26 @@ fn unrelated_edit(case: &Case) -> Value {
     }
 }
 
+/// Nothing but the CRDs is replaced, as with `kubectl apply`, so no chart or operator can guard a stored object.
 #[test]
-fn stored_objects_with_refused_values_stay_editable() {
+fn stored_objects_keep_their_validity_and_stay_editable_under_new_crds() {
     run(async {
         let cluster = Cluster::local().await?;
         let client = cluster.client().await?;
-        let mut cases = cases()?;
-        cases.retain(|case| !case.is_valid);
-        install(&client, [MucService::crd(), FederationPeer::crd(), FederatedRoom::crd()], &cases, true).await?;
-        for case in &cases {
+        let mut all = cases(|row| &row.invalid, false)?;
+        all.extend(cases(|row| &row.stored, true)?);
+        install(&client, lenient_crds()?, &all, true).await?;
+        for case in &all {
             let object = from_value(case.object.clone())?;
             api(client.clone(), &case.kind, "default").create(&PostParams::default(), &object).await?;
         }
-        install(&client, warren_crds::crds(), &cases, false).await?;
+        install(&client, warren_crds::crds().into(), &all, false).await?;
         let params = PatchParams::default();
-        for case in &cases {
+        for case in &all {
             let api = api(client.clone(), &case.kind, "default");
             api.patch_status(&case.name, &params, &Patch::Merge(json!({"status": {"observedGeneration": 1}}))).await?;
+            let stored = json!(api.get(&case.name).await?);
+            ensure!(validator_accepts(stored.clone())? == case.is_valid, "{} became {stored}", case.object);
             api.patch(&case.name, &params, &Patch::Merge(json!({"spec": unrelated_edit(case)}))).await?;
             // One refused value does not excuse another.
             if case.kind == "FederatedRoom" && case.object["spec"]["config"].is_null() {

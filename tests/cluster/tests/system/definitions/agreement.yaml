@@ -1,7 +1,9 @@
 # Values that the API server and the validator must both accept, or both reject. Each is put into each of the fields, in the
-# spec of a minimal object that is patched with `with`. `[]` stands for a list's first item.
+# spec of a minimal object that is patched with `with`. `[]` stands for a list's first item. The `stored` values belong to
+# removed fields, and an object that already has one must stay valid.
 
 MucService:
+# The types in crds/src/bounded.rs generate the rules for ranges, so a few fields stand for all.
 - fields: [archive.maxAge]
   valid: [0, "0", 0s, 0d, 1h, 60m, 0.05d, .5d, 1.d, 30m1d, 3599999.5ms, 3600000000µs, 3650d, 87600h, 3649.5d12h, 1825d1825d]
   invalid: [5m, 1ns, 3599999ms, 0.04d, 3650d1ms, 87601h, 1826d1825d, 36500d, 99999999999999999999d]
@@ -9,40 +11,22 @@ MucService:
   valid: [0, "0", 0Mi, 100000, 100k, "99999.5", "1e5", .5Gi, 1.Gi, 1.8Gi, 2G, 2.000G, 2000000000]
   invalid: [1, 99999, 97Ki, "2000000001", 2Gi, 9Ei, "1e99"]
 - {with: {allowedRooms: {tenants: [{namespace: pay}]}}, fields: [allowedRooms.namespaces], valid: [{from: Same}], invalid: [{from: All}]}
-- {fields: [backup.maxAge], valid: [1s, 365d], invalid: [0, 999ms, 365d1ms]}
-- {fields: [timers.pingInterval], valid: [100ms, 1m], invalid: [99ms, 60001ms]}
-- {fields: [timers.pingIdle, timers.liveness], valid: [0.1s, 10m], invalid: [99ms, 10m1ms]}
-- with: &clients {clients: {domain: wonderland.lit, publicUrl: "https://a.lit", oidc: {issuer: "https://id.lit", clientId: c}}}
-  fields: [timers.suspectAfter, clients.loginTimeout]
-  valid: [1s, 10m]
-  invalid: [999ms, 10m1ms]
-- {with: *clients, fields: [timers.domainGrace, clients.resumeTimeout, clients.reconnectGrace], valid: [0, 1d], invalid: [24h1ms]}
-- {with: *clients, fields: [clients.sessionLifetime], valid: [1m, 365d], invalid: [59999ms, 365d1ms]}
-- {with: *clients, fields: [clients.oidc.refreshInterval], valid: [1s, 1d], invalid: [999ms, 1d1ms]}
-- {with: *clients, fields: [clients.oidc.outageGrace], valid: [0, 365d], invalid: [365d1ms]}
-- {fields: [limits.maxStanzaBytes], valid: [10k, 448Ki], invalid: ["9999", "458753"]}
-- {fields: [limits.maxHistoryBytes], valid: [0, 16Mi], invalid: ["16777217"]}
-- {fields: [limits.bytesPerSecond], valid: [1, 1G], invalid: ["0", 1Gi]}
-- {fields: [limits.sentBytesPerSecond], valid: [64Ki, 2G], invalid: ["65535", 2Gi]}
-- {with: *clients, fields: [clients.limits.inputBytesPerSecond], valid: [1Ki, 1G], invalid: ["1023", 1Gi]}
-- {with: *clients, fields: [clients.limits.outputQueueBytes], valid: [64Ki, 1G], invalid: ["65535", 1Gi]}
-- {with: *clients, fields: [clients.limits.accountDataBytes, clients.limits.webhookBodyBytes], valid: [1Ki, 16Mi], invalid: [1k, 17M]}
-- {with: {files: {enabled: false}}, fields: [files.maxFileBytes], valid: [1Ki, 4Gi], invalid: [1023, 4294967297]}
-- with: {files: {enabled: false}}
-  fields: [files.userQuotaBytes, files.siteQuotaBytes]
-  valid: [1Ki, 1Pi, 1024.0Ti]
-  invalid: [1023, 1125899906842625]
+- {fields: [timers.pingIdle], valid: [0.1s, 10m], invalid: [0, 99ms, 10m1ms]}
+- {fields: [timers.domainGrace], valid: [0, 1d], invalid: [24h1ms]}
+- {fields: [limits.maxStanzaBytes], valid: [10k, 448Ki], invalid: ["0", "9999", "458753"]}
+- {with: {files: {enabled: false}}, fields: [files.siteQuotaBytes], valid: [1Ki, 1Pi, 1024.0Ti], invalid: [1023, 1125899906842625]}
 - with: {files: {enabled: false, maxFileBytes: 1Mi}}
   fields: [files.userQuotaBytes, files.siteQuotaBytes]
   valid: [1048576, 1Gi]
   invalid: [1048575, 1M]
 - {fields: [files.enabled], valid: [false], invalid: [true]}
-- {with: *clients, fields: [files.enabled], valid: [true]}
-- {fields: [statusDetail], valid: [Transitions], invalid: [Sampled]}
-- {fields: [deletionPolicy], valid: [Orphan], invalid: [Cascade]}
-- {fields: [limits.storeBytes], valid: [0, 8Gi, 1Pi], invalid: [-1, 2Pi]}
+- with: &clients {clients: {domain: wonderland.lit, publicUrl: "https://a.lit", oidc: {issuer: "https://id.lit", clientId: c}}}
+  fields: [files.enabled]
+  valid: [true]
+- {fields: [statusDetail], stored: [Transitions]}
+- {fields: [deletionPolicy], stored: [Orphan]}
 - {fields: [limits.maxRooms], valid: [null], invalid: [5]}
-- {fields: [allowedRooms.namespaces], valid: [{}, {from: All, selector: null}], invalid: [{from: Selector}, {selector: {}}]}
+- {fields: [allowedRooms.namespaces], valid: [{}, {from: All, selector: null}], invalid: [{from: Selector}, {from: All, selector: {matchLabels: {a: b}}}]}
 - with: {transport: &s2s {component: null, s2s: {}}, recovery: {id: a}}
   fields: [domain, "homeDomains[]", "transport.s2s.blocked[]", "recovery.trust[]", recovery.formerHub]
   valid: &longest-label [a23456789012345678901234567890123456789012345678901234567890123.lit]
@@ -75,8 +59,9 @@ MucService:
 - {fields: [networking], valid: [null], invalid: [{}]}
 - with: {transport: *s2s}
   fields: [networking]
-  valid: [{proxyProtocol: false}, {serviceType: NodePort, nodePort: 30000}]
-  invalid: [{proxyProtocol: true}, {nodePort: 30000}]
+  valid: [{serviceType: NodePort, nodePort: 30000}]
+  invalid: [{nodePort: 30000}]
+  stored: [{proxyProtocol: false}]
 - with: {store: {sqlite: {claimName: a}}}
   fields: [clients]
   valid:
@@ -140,20 +125,13 @@ MucService:
 - {with: *equal-service, fields: ["equalSites.sites[].url"], valid: ["https://a.lit"], invalid: [a.lit, "https://a.lit/chat"]}
 
 FederationPeer:
-- {fields: [backlog.maxAge], valid: [1h, 3650d], invalid: [0, 3599999ms, 3650d1ms]}
-- {fields: [backlog.maxBytes], valid: [100k, 2G], invalid: ["0", "99999", 2Gi]}
-- {fields: [timers.ackTimeout, timers.retry], valid: [100ms, 10m], invalid: [99ms, 10m1ms]}
-- {fields: [timers.peeringGrace], valid: [0, 1d], invalid: [1d1ms]}
-- {fields: [limits.bytesPerSecond], valid: [1k, 1G], invalid: ["999", 1Gi]}
-- {fields: [files.quotaBytes], valid: [0, 1Pi], invalid: [1025Ti]}
-- {fields: [files.autoFetchBytes], valid: [0, 4Gi], invalid: [4294967297]}
 - {fields: [dailyBudgetBytes], valid: [null], invalid: [1G]}
 - {with: {compactLink: true}, fields: [dailyBudgetBytes], valid: [4M, 9Ei, "1e99"], invalid: [100, 3999999]}
 - {with: {profile: Auto}, fields: [dailyBudgetBytes], valid: [1M], invalid: [999999]}
 - {with: {profile: HF}, fields: [dailyBudgetBytes], valid: [0.3M], invalid: [299999]}
-- {fields: [direction], valid: [Both], invalid: [Inbound, Outbound]}
-- {fields: [jidExposure], valid: [], invalid: [Real]}
-- {with: {rooms: {all: true}}, fields: [rooms.onDemand], valid: [false], invalid: [true]}
+- {fields: [direction], stored: [Both], invalid: [Inbound, Outbound]}
+- {fields: [jidExposure], invalid: [Real, Alias]}
+- {with: {rooms: {all: true}}, fields: [rooms.onDemand], stored: [false]}
 - {with: {rooms: {all: true}}, fields: [rooms.selector, rooms.namespaces], valid: [null], invalid: [{}]}
 - {with: {vouch: &own {any: null, domains: [a.lit]}}, fields: [domain, "vouch.domains[]"], valid: *longest-label, invalid: *long-label}
 - with: {endpoints: [{port: 5269}]}
@@ -199,18 +177,15 @@ FederationPeer:
 
 FederatedRoom:
 - {fields: [localpart], valid: ["dm~tea"], invalid: ["dm~aaaaaaaaaaaaaaaaaaaaaaaaaa"]}
-- {fields: [archive.maxAge], valid: [0, 1h, 3650d], invalid: [5m, 3651d]}
-- {fields: [archive.maxBytes], valid: [0, 100k, 2G], invalid: [99999, 2Gi]}
-- {fields: [config.history.maxAge], valid: [1s, 3650d], invalid: [0, 999ms, 3650d1ms]}
-- with: &uplink {federation: {jidExposure: Real, uplink: {candidates: [{peer: denmark}]}}}
-  fields: [federation.uplink.failoverAfter]
-  valid: [1s, 1d]
-  invalid: [999ms, 1d1ms]
+- {fields: [config.history.maxMessages], valid: [0, 500], invalid: [501]}
 - {fields: [federation.jidExposure], valid: [Real], invalid: [Alias]}
-- {with: *uplink, fields: [federation.equalSites], valid: [false], invalid: [true]}
-- {with: *uplink, fields: [federation.collision], valid: [Alias], invalid: [Strict]}
-- {with: *uplink, fields: [federation.uplink.sync], valid: [WhenOccupied], invalid: [Mirrored]}
-- {with: *uplink, fields: [federation.uplink.profile], valid: [Normal], invalid: [Slow]}
+- with: &uplink {federation: {jidExposure: Real, uplink: {candidates: [{peer: denmark}]}}}
+  fields: [federation.equalSites]
+  valid: [false]
+  invalid: [true]
+- {with: *uplink, fields: [federation.collision], stored: [Alias]}
+- {with: *uplink, fields: [federation.uplink.sync], stored: [WhenOccupied]}
+- {with: *uplink, fields: [federation.uplink.profile], stored: [Normal]}
 - with: {federation: {jidExposure: Real, uplink: {candidates: [{peer: denmark}], whenCut: Refuse}}}
   fields: [federation.uplink.mode]
   valid: [PrimaryReplica]
