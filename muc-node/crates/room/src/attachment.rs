@@ -13,25 +13,29 @@ use jid::Jid;
 use memchr::memmem::Finder;
 use warren_model::files::{FileChange, FileId, FileQuery, FileSignature};
 use warren_model::{LogKind, LogRow, Query, QueryResult, Row, Seq, UnixMs};
-use warren_xmpp::{Content, El, ns};
+use warren_xmpp::{Condition, Content, El, ErrorType, ns};
 
 use crate::io::{ReadId, Site};
 use crate::notice::{self, FixedWording, NoticeKind};
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
 use crate::room::Room;
-use crate::state::{DecodedRow, RoomInfo, RoomView};
+use crate::state::{DecodedRow, Refusal, RoomInfo, RoomView};
 
 pub(crate) use self::links::Offsets;
 pub(crate) use warren_federation::wire::MAX_FILES;
 
 const MAX_LINKS: usize = 4 * MAX_FILES;
+/// An upload that no message keeps has expired this many days after the day of its slot.
+const MAX_UNPOSTED_DAYS: u64 = 2;
+const MILLISECONDS_PER_DAY: u64 = 24 * 60 * 60 * 1000;
 
-const NOT_POSTED: FixedWording = FixedWording {
-    fact: "file-link-only",
-    body: "The file was sent only as a link to this site. The link expires unless you also post the file \
-           in an ordinary message, in a room or a private conversation, with at most 16 files.",
-};
+const NOT_KEPT: Refusal = (
+    ErrorType::Modify,
+    Condition::NotAcceptable,
+    "this was not sent, because it cannot keep your file, which would expire: post the file in an ordinary message, in a \
+     room or a private conversation, with at most 16 files",
+);
 const IN_OTHER_ROOM: FixedWording = FixedWording {
     fact: "file-in-other-room",
     body: "You have already posted this file in another room. It will be deleted with that message, \
@@ -75,11 +79,8 @@ pub(crate) fn uploads(site: &Site, author: &Jid, content: &Content, kind: LogKin
 }
 
 /// Attaches the [`uploads`] of a message that was just logged, in the same transaction.
-pub(crate) fn attach_uploads(room: &mut Room, logged: &DecodedRow, content: &Content) {
+pub(crate) fn attach_uploads(room: &mut Room, logged: &DecodedRow, _: &Content) {
     let (Payload::Message(message), Some(author)) = (&logged.payload, &logged.row.jid) else { return };
-    if message.files.is_empty() {
-        return warn_if_unposted(room, author, content);
-    }
     let seq = logged.row.seq;
     for &id in &message.files {
         room.outbox.persist(Row::File(id, FileChange::Attach { uploader: author.to_bare(), seq }));
@@ -88,15 +89,38 @@ pub(crate) fn attach_uploads(room: &mut Room, logged: &DecodedRow, content: &Con
     }
 }
 
-/// Warns an author who has sent an upload in a stanza that cannot keep files.
-pub(crate) fn warn_if_unposted(room: &mut Room, author: &Jid, content: &Content) {
-    let site = room.info.site();
-    if site.files.is_some()
-        && may_have_links(content)
-        && links::in_content(content).any(|link| link.id.is_from(&site.file_key, &author.to_bare()))
-    {
-        warn(room, author, NOT_POSTED);
+/// Refuses a stanza that links to a new upload of its author, and would not keep it. `kind` is that of its log entry, if
+/// it gets one.
+pub(crate) fn check_uploads(
+    view: RoomView<'_>,
+    author: &Jid,
+    content: &Content,
+    kind: Option<LogKind>,
+) -> Result<(), Refusal> {
+    let site = view.info.site();
+    if site.files.is_none() || !may_have_links(content) {
+        return Ok(());
     }
+    let kept = kind.map(|kind| uploads(site, author, content, kind)).unwrap_or_default();
+    let is_posted = |id: &FileId| {
+        let mut recent = view.log.history().iter();
+        recent.any(|logged| matches!(&logged.payload, Payload::Message(message) if message.files.contains(id)))
+    };
+    let would_expire = links::in_content(content).any(|link| {
+        link.id.is_from(&site.file_key, &author.to_bare())
+            && !kept.contains(&link.id)
+            && link.signature.is_none_or(|signature| is_of_recent_slot(site, link.id, signature, view.now.wall))
+            && !is_posted(&link.id)
+    });
+    if would_expire { Err(NOT_KEPT) } else { Ok(()) }
+}
+
+/// A file with any other signature has been posted, or is gone already.
+fn is_of_recent_slot(site: &Site, id: FileId, signature: FileSignature, now: UnixMs) -> bool {
+    (0..=MAX_UNPOSTED_DAYS).any(|days| {
+        let issued_at = UnixMs(now.0.saturating_sub(days * MILLISECONDS_PER_DAY));
+        signature == FileSignature::for_upload(&site.file_key, id, issued_at)
+    })
 }
 
 fn warn(room: &mut Room, author: &Jid, text: FixedWording) {

@@ -11,6 +11,7 @@ use warren_model::{Affiliation, Anonymity, LogKind, Now, PrivateMessages, Role, 
 use warren_xmpp::{Condition, Content, El, ErrorType, Head, MessageType, PresenceType, Stanza, ns};
 
 use super::{Feature, Incoming, create, is_transient_message, message, repeats, retract, subject, urgent};
+use crate::attachment;
 use crate::federation::conversation::creating_neighbour;
 use crate::io::Site;
 use crate::room::Room;
@@ -119,6 +120,11 @@ fn post_without_joining(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     if retract::corrects_removed_message(room, from, &content) {
         room.outbox.refuse(&stanza.head, ErrorType::Cancel, Condition::ItemNotFound, retract::CORRECTION_REFUSED);
+        return true;
+    }
+    if let Err((kind, condition, text)) = attachment::check_uploads(room.view(), from, &content, Some(LogKind::Message))
+    {
+        room.outbox.refuse(&stanza.head, kind, condition, text);
         return true;
     }
     let nick = nick_of(room.view(), &from.to_bare());

@@ -62,6 +62,11 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
     if retract::corrects_removed_message(room, &incoming.from, &content) {
         return room.outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, retract::CORRECTION_REFUSED);
     }
+    let is_transient = kind == LogKind::Message && is_transient_message(&content);
+    let logged_as = (!is_transient).then_some(kind);
+    if let Err((type_, condition, text)) = attachment::check_uploads(room.view(), &incoming.from, &content, logged_as) {
+        return room.outbox.refuse(head, type_, condition, text);
+    }
     let nick = room
         .occupants
         .iter()
@@ -74,7 +79,6 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
     let is_waiting = digest.is_some_and(|digest| room.federation.awaits_primary(digest));
     let content = if is_waiting { content } else { urgent::apply_policy(room, &incoming.from, role, content) };
     if kind == LogKind::Message && is_transient_message(&content) {
-        attachment::warn_if_unposted(room, &incoming.from, &content);
         return transient::broadcast(room, &nick, head, &content, None);
     }
     create::unlock(room);

@@ -169,9 +169,9 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let content = sanitize_message(&incoming.stanza.content);
     let message = PrivateMessage { author: &incoming.from, author_nick: sender, to, head, content: &content };
-    match route(room, message) {
-        Ok(()) => attachment::warn_if_unposted(room, &incoming.from, &content),
-        Err((kind, condition, text)) => room.outbox.refuse(head, kind, condition, text),
+    let checked = attachment::check_uploads(room.view(), &incoming.from, &content, None);
+    if let Err((kind, condition, text)) = checked.and_then(|()| route(room, message)) {
+        room.outbox.refuse(head, kind, condition, text);
     }
     true
 }
