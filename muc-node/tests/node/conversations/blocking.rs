@@ -111,14 +111,35 @@ async fn blocked_user_cannot_address_the_blocker_through_a_room() -> Result<()> 
     alice.expect_body("For everybody").await?;
     assert_nothing_unwanted(&mut alice).await?;
     assert_eq!(next_error(&mut hatter).await?, "service-unavailable");
-    for to in [&format!("{ROOM}/Alice"), "alice@wonderland.lit"] {
-        let reply = hatter.iq("get", Some(to), "<vCard xmlns='vcard-temp'/>").await?;
-        assert_eq!(condition(&reply), "service-unavailable", "{to}");
-    }
+    let reply = hatter.iq("get", Some("alice@wonderland.lit"), "<vCard xmlns='vcard-temp'/>").await?;
+    assert_eq!(condition(&reply), "service-unavailable");
 
     change(&mut alice, "unblock", "hatter@wonderland.lit").await?;
     whisper(&mut hatter, "Alice", "Sorry").await?;
     alice.expect_body("Sorry").await.map(drop)
+}
+
+#[tokio::test]
+async fn block_stops_a_query_only_where_its_sender_sees_the_address() -> Result<()> {
+    let node = DirectConfig::default().start().await?;
+    let room = format!("masks@{SERVICE}");
+    let mut alice = node.login("alice").await?;
+    let mut hatter = node.login("hatter").await?;
+    let mut hare = node.login("hare").await?;
+    hare.join(&room, "Owner").await?;
+    hare.send_groupchat(&room, "Welcome").await?;
+    hare.expect_body("Welcome").await?;
+    alice.join(&room, "First").await?;
+    hatter.join(&room, "Second").await?;
+    let profile = "<vCard xmlns='vcard-temp'/>";
+    let first = format!("{room}/First");
+    assert_eq!(condition(&alice.iq("set", None, "<vCard xmlns='vcard-temp'><FN>A</FN></vCard>").await?), "");
+    for blocked in ["hatter@wonderland.lit", "hare@wonderland.lit"] {
+        change(&mut alice, "block", blocked).await?;
+    }
+    assert_eq!(condition(&hatter.iq("get", Some(&first), profile).await?), "");
+    assert_eq!(condition(&hare.iq("get", Some(&first), profile).await?), "service-unavailable");
+    Ok(())
 }
 
 #[tokio::test]

@@ -70,12 +70,10 @@ fn forward_request(
     else {
         return outbox.refuse(head, ErrorType::Cancel, Condition::ItemNotFound, "no occupant has this nick");
     };
-    if let Err(blocked) = blocking::check(info, occupants, (session, requester), target) {
-        let (kind, condition, text) = match blocked {
-            Blocked::Openly(refusal) => refusal,
-            // A request needs a response. This is the one of a client that does not support it.
-            Blocked::Silently => (ErrorType::Cancel, Condition::ServiceUnavailable, "the occupant does not answer"),
-        };
+    // A query needs a response, so a block that its sender must not notice cannot stop it.
+    if let Err(Blocked::Openly((kind, condition, text))) =
+        blocking::check(info, occupants, (session, requester), target)
+    {
         return outbox.refuse(head, kind, condition, text);
     }
     let target = match &target.home {
