@@ -8,6 +8,7 @@ use warren_model::{LogKind, RecordRow, Row};
 use warren_xmpp::{Content, Stanza, ns};
 
 use crate::ids::MessageDigest;
+use crate::io::Effect;
 use crate::payload::{Message, Payload};
 use crate::state::{DecodedRow, Outbox, RoomInfo};
 
@@ -15,7 +16,7 @@ use crate::state::{DecodedRow, Outbox, RoomInfo};
 const RECORD_KEY: &str = "removed-ids";
 /// For one record. A removal rewrites two records, which this limits to 8 KiB each.
 const MAX_REMOVED_IDS: usize = 1024;
-/// The buckets hold the ids of several times as many messages as a room retains by default.
+/// Beyond about 65,000 ids, a full bucket forgets its oldest one, and the room reports that.
 const BUCKETS: u64 = 64;
 
 /// The ids in a message that its author has chosen.
@@ -87,6 +88,8 @@ pub(super) struct RemovedIds {
     /// The digests of each record, oldest first. Those that leave the record `None` move to their bucket.
     records: BTreeMap<Option<u64>, VecDeque<MessageDigest>>,
     unsaved: BTreeSet<Option<u64>>,
+    /// Whether a full bucket has lost a digest since the last save.
+    has_forgotten: bool,
 }
 
 /// The records that may hold a digest.
@@ -152,7 +155,7 @@ impl RemovedIds {
         if !self.contains(digest)
             && let Some(oldest) = self.push(None, digest)
         {
-            self.push(places(oldest)[1], oldest);
+            self.has_forgotten |= self.push(places(oldest)[1], oldest).is_some();
         }
     }
 
@@ -183,6 +186,9 @@ impl RemovedIds {
     }
 
     fn save(&mut self, outbox: &mut Outbox) {
+        if std::mem::take(&mut self.has_forgotten) {
+            outbox.push(Effect::LimitExceeded("removedIds"));
+        }
         for place in std::mem::take(&mut self.unsaved) {
             let key = place.map_or_else(|| RECORD_KEY.into(), |bucket| format!("{RECORD_KEY} {bucket}").into());
             let body = self.records.get(&place).into_iter().flatten().flat_map(|it| it.0.to_be_bytes()).collect();
