@@ -19,6 +19,8 @@ use super::{Account, Accounts, Error, LinkTerms, Result, Token, creators, name_o
 
 const MAX_UNINVITED_GUESTS: u64 = 10_000;
 const UNINVITED_GUEST_LIFETIME: Duration = Duration::from_hours(24);
+/// The space that the rows of a new guest take in the store.
+const GUEST_BYTES: usize = 1 << 10;
 const MAX_LINKS: usize = 1000;
 const MAX_LINK_USES: u64 = 1000;
 const MAX_LINK_DAYS: u64 = 90;
@@ -57,8 +59,15 @@ pub(super) fn check_open(config: &ClientsConfig) -> Result<()> {
     }
 }
 
-fn usable_link(db: &mut Snapshot<'_>, hash: &[u8]) -> Result<Option<GuestLinkRow>> {
-    match db.guest_link(hash)?.filter(|link| clock::wall() < link.expires_at && link.uses < link.max_uses) {
+/// Shows a link as used up once a guest of it was removed, because that person could return as a new guest.
+fn close_after_removal(db: &mut Snapshot<'_>, link: GuestLinkRow, domain: &str) -> Result<GuestLinkRow> {
+    let is_closed = link.uses < link.max_uses && db.has_removed_guest(&link, domain)?;
+    Ok(if is_closed { GuestLinkRow { max_uses: link.uses, ..link } } else { link })
+}
+
+fn usable_link(db: &mut Snapshot<'_>, hash: &[u8], domain: &str) -> Result<Option<GuestLinkRow>> {
+    let link = db.guest_link(hash)?.map(|link| close_after_removal(db, link, domain)).transpose()?;
+    match link.filter(|link| clock::wall() < link.expires_at && link.uses < link.max_uses) {
         Some(link) if links::target(db, &link)? != Target::Ended && !links::is_closed_copy(db, &link.room)? => {
             Ok(Some(link))
         }
@@ -83,6 +92,7 @@ impl Accounts {
         let settings = self.settings().await?;
         check_open(&settings.clients)?;
         self.throttle().admit_guest(from, clock::boot())?;
+        self.take_space(GUEST_BYTES)?;
         let until = clock::wall().plus(UNINVITED_GUEST_LIFETIME.min(settings.clients.session_lifetime));
         let (mut row, session, token) = self.prepare_guest(nick, until).await?;
         let account = Account::new(&row, &settings.clients)?;
@@ -100,12 +110,13 @@ impl Accounts {
     /// Looks up a link without using it. `None` if it is unknown, expired or used up, if its room has ended or
     /// admits no guests, or if guests are disabled.
     pub async fn guest_link(&self, token: &str) -> Result<Option<GuestLink>> {
-        if self.settings().await?.clients.guests == Guests::Disabled {
+        let settings = self.settings().await?;
+        if settings.clients.guests == Guests::Disabled {
             return Ok(None);
         }
         check_undamaged(token)?;
         let hash = link_hash(token);
-        Ok(self.read(move |db| usable_link(db, &hash)).await?.map(GuestLink::from))
+        Ok(self.read(move |db| usable_link(db, &hash, &settings.clients.domain)).await?.map(GuestLink::from))
     }
 
     /// Creates a guest for the link's room, and its browser session. Returns after the room knows the guest.
@@ -114,9 +125,11 @@ impl Accounts {
         let link = self.guest_link(token).await?.ok_or_else(unusable)?;
         let (row, session, session_token) = self.prepare_guest(nick, link.expires_at).await?;
         let mut row = AccountRow { room: Some(link.room), link: Some(link.id), ..row };
-        let (account, hash) = (Account::new(&row, &self.current_settings()?.clients)?, link_hash(token));
+        let settings = self.current_settings()?;
+        let account = Account::new(&row, &settings.clients)?;
+        let hash = link_hash(token);
         let version = self.write(move |tx| {
-            let link = usable_link(tx, &hash)?.ok_or_else(unusable)?;
+            let link = usable_link(tx, &hash, &settings.clients.domain)?.ok_or_else(unusable)?;
             tx.put_guest_link(&GuestLinkRow { uses: link.uses + 1, ..link })?;
             tx.put_account(&mut row)?;
             credentials::insert(tx, session).map(|()| row.version)
@@ -189,8 +202,12 @@ impl Accounts {
 
     /// Lists the links that have not expired, oldest first.
     pub async fn guest_links(&self) -> Result<Vec<GuestLink>> {
-        self.settings().await?;
-        Ok(self.read(|db| Ok(db.guest_links(clock::wall())?)).await?.into_iter().map(GuestLink::from).collect())
+        let settings = self.settings().await?;
+        self.read(move |db| {
+            let links = db.guest_links(clock::wall())?.into_iter();
+            links.map(|link| close_after_removal(db, link, &settings.clients.domain).map(GuestLink::from)).collect()
+        })
+        .await
     }
 
     /// Deletes a link, and ends the access of its guests. Returns their number.

@@ -73,6 +73,8 @@ pub(crate) enum NoticeKind {
     FileNotKept,
     /// The recipient has kicked a member of a private room, who can enter again.
     StillMember,
+    /// The recipient has removed a guest, whose link now admits nobody else.
+    GuestLinkClosed,
     /// A service administrator has entered or read a private room without being a member.
     Administrator,
 }
@@ -102,6 +104,7 @@ impl NoticeKind {
             Self::Outsiders => "outsiders",
             Self::FileNotKept => "file-not-kept",
             Self::StillMember => "still-member",
+            Self::GuestLinkClosed => "guest-link-closed",
             Self::Administrator => "administrator",
         }
     }

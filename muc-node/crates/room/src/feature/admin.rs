@@ -172,6 +172,7 @@ fn apply_admin_items(room: &mut Room, incoming: &Incoming<'_>) -> Result<(), Ref
             Change::Role { nick, role, reason } => role::set(room, &nick, role, reason, actor.nick.as_ref()),
             Change::Affiliation { user, value, reason, nick } => {
                 affiliation::set_by_admin(room, &user, value, reason.as_deref(), actor.nick.as_ref());
+                dismissal::explain_closed_link(room, &actor, &incoming.from, &user);
                 if actor.is_remote && value == Affiliation::Outcast {
                     room.federation().sharing().queue_ban(&user, &actor.user);
                 }

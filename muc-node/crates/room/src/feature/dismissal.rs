@@ -97,6 +97,18 @@ pub(super) fn check(view: RoomView<'_>, user: &BareJid) -> Result<(), Refusal> {
     Err((ErrorType::Cancel, Condition::NotAllowed, text))
 }
 
+/// Tells the admin who has removed or banned an invited guest what that means for the link. The accounts close it,
+/// because the person could otherwise return as a new guest.
+pub(super) fn explain_closed_link(room: &mut Room, actor: &Actor, requester: &Jid, user: &BareJid) {
+    let is_out = room.features.dismissals.contains(user) || room.affiliations.listed(user) == Affiliation::Outcast;
+    if is_out && !actor.is_remote && room.info.site().is_guest(user) && groups::include(&room.info, user) {
+        let text = "The link that admitted this guest no longer works, so the person cannot return with it. Its other \
+                    guests stay. Anybody else needs a new link.";
+        room.outbox
+            .send(requester, notice::transient(&room.info, NoticeKind::GuestLinkClosed, None, text).to(requester));
+    }
+}
+
 /// Kicks an occupant. In a private room, that also ends the membership, or `requester` learns why it stays.
 pub(super) fn kick(room: &mut Room, actor: &Actor, requester: &Jid, nick: &Nick, reason: Option<String>) {
     let is_private = room.info.config().members_only && !is_conversation(room.info.jid());
@@ -108,7 +120,10 @@ pub(super) fn kick(room: &mut Room, actor: &Actor, requester: &Jid, nick: &Nick,
             .and_then(|()| check(room.view(), &user));
     role::set(room, nick, Role::None, reason.clone(), actor.nick.as_ref());
     match verdict {
-        Ok(()) => affiliation::set_by_admin(room, &user, Affiliation::None, reason.as_deref(), actor.nick.as_ref()),
+        Ok(()) => {
+            affiliation::set_by_admin(room, &user, Affiliation::None, reason.as_deref(), actor.nick.as_ref());
+            explain_closed_link(room, actor, requester, &user);
+        }
         Err((_, _, cause)) => {
             let text = format!("{nick} can enter again, because the membership could not be ended ({cause}).");
             room.outbox

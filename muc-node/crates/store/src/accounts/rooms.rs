@@ -4,14 +4,14 @@
 //! same address does not share, and is checked against the room's rows when it is used.
 
 use jid::BareJid;
-use warren_model::{ArchiveRef, LogRow, RoomId, Secret, Seq};
+use warren_model::{Affiliation, ArchiveRef, LogRow, RecordRow, RoomId, Secret, Seq};
 
-use super::{GuestLinkRow, Snapshot};
+use super::{AccountKind, GuestLinkRow, Snapshot};
 use crate::StoreError;
 use crate::sql::read::find;
 use crate::sql::tables::Table;
 use crate::sql::write::localpart;
-use crate::sql::{Columns, Field, Statement};
+use crate::sql::{Columns, Field, Statement, Value};
 
 type Result<T> = std::result::Result<T, StoreError>;
 
@@ -30,6 +30,23 @@ impl Snapshot<'_> {
         let sql = "SELECT id, secret FROM room WHERE domain = ?1 AND localpart = ?2";
         let statement = Statement::new(sql, [address.domain().as_str().into(), localpart(address).into()]);
         Ok(self.query(statement, |c| Ok(StoredRoom { id: c.get()?, secret: c.get()? }))?.pop())
+    }
+
+    /// Whether a guest of `link` is disabled, or was removed or banned from its room. `domain` is that of the accounts.
+    pub fn has_removed_guest(&mut self, link: &GuestLinkRow, domain: &str) -> Result<bool> {
+        let Some(room) = link.room_id else { return Ok(false) };
+        let sql = "SELECT count(*) FROM account WHERE kind = ?1 AND link = ?2 AND (disabled \
+                   OR EXISTS (SELECT 1 FROM room_record WHERE room = ?3 AND key = ?4 || account.name || ?5) \
+                   OR EXISTS (SELECT 1 FROM affiliation WHERE room = ?3 AND jid = account.name || ?5 AND value = ?6))";
+        let values = [
+            AccountKind::Guest.value(),
+            link.id.value(),
+            room.value(),
+            Value::Text(format!("{} ", RecordRow::DISMISSAL).into()),
+            Value::Text(format!("@{domain}").into()),
+            Affiliation::Outcast.value(),
+        ];
+        Ok(self.count(Statement::new(sql, values))? > 0)
     }
 
     /// Reads a room's encoded configuration.
