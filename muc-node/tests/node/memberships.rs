@@ -49,6 +49,66 @@ async fn invited_or_added_member_has_a_bookmark_until_she_declines_or_is_removed
     Ok(())
 }
 
+async fn await_bookmark(site: &Site, room: &str, is_listed: bool) {
+    retry(async || {
+        let list = bookmarks(site).await?;
+        ensure!(list.contains(room) == is_listed, "{list}");
+        Ok(())
+    })
+    .await;
+}
+
+async fn decline(site: &Site, room: &str) -> Result<()> {
+    let retract = format!("<retract node='urn:xmpp:bookmarks:1'><item id='{room}'/></retract>");
+    pubsub(&mut site.login("ann").await?, "set", &retract).await;
+    await_bookmark(site, room, false).await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn member_who_has_declined_finds_the_room_when_she_is_added_or_invited_again() -> Result<()> {
+    let mut site = Site::hub("hq.lit").await;
+    site.start().await;
+    site.ok("account add ann").await;
+    let room = site.room("plans");
+    let mut alice = site.login("alice").await?;
+    create_private_room(&mut alice, &room).await?;
+    set_affiliation(&mut alice, &room, "ann@hq.lit", "member").await?;
+    await_bookmark(&site, &room, true).await;
+    decline(&site, &room).await?;
+    for value in ["none", "member"] {
+        set_affiliation(&mut alice, &room, "ann@hq.lit", value).await?;
+    }
+    await_bookmark(&site, &room, true).await;
+    decline(&site, &room).await?;
+    invite(&mut alice, &room, "ann@hq.lit").await?;
+    await_bookmark(&site, &room, true).await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn invitation_to_an_open_room_reaches_every_device_while_that_room_is_open() -> Result<()> {
+    let mut site = Site::hub("hq.lit").await;
+    site.start().await;
+    site.ok("account add ann").await;
+    let mut tab = site.login("ann").await?;
+    tab.send_initial_presence().await?;
+    let room = site.room("lunch");
+    let mut alice = site.enter(&room).await?;
+    invite(&mut alice, &room, "ann@hq.lit").await?;
+    tab.skip_to("invites you").await;
+    await_bookmark(&site, &room, true).await;
+    decline(&site, &room).await?;
+    invite(&mut alice, &room, "ann@hq.lit").await?;
+    await_bookmark(&site, &room, true).await;
+
+    let field = "<field var='muc#roomconfig_membersonly'><value>1</value></field>";
+    let form = format!("<x xmlns='jabber:x:data' type='submit'>{field}</x>");
+    alice.ask("set", Some(&room), &format!("<query xmlns='http://jabber.org/protocol/muc#owner'>{form}</query>")).await;
+    await_bookmark(&site, &room, false).await;
+    Ok(())
+}
+
 #[tokio::test]
 async fn member_on_another_site_has_a_bookmark_of_the_copy() -> Result<()> {
     let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;

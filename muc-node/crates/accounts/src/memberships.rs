@@ -1,4 +1,4 @@
-//! Lists each room to which somebody has added an account in that account's bookmarks, without autojoin.
+//! Lists each room to which somebody has added or invited an account in that account's bookmarks, without autojoin.
 //!
 //! An invitation reaches only some devices, and expires. The membership is stored in the room, so every device finds it.
 
@@ -12,7 +12,7 @@ use warren_os::clock;
 use warren_room::{display_name, stored_config};
 use warren_store::accounts::{AccountKind, AccountRow, MembershipRow, Snapshot};
 
-use super::{Accounts, Error, Result, address};
+use super::{Accounts, Error, Result, address, invitations};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// The number of connected accounts in one check, which is one query. Further ones take turns.
@@ -37,7 +37,9 @@ pub(super) fn rooms(
         let title = display_name(&room, &config.title).into_owned();
         (is_added && !is_conversation(&room)).then_some((room, title))
     };
-    Ok(db.memberships(&user, &settings.service.domain)?.into_iter().filter_map(describe).collect())
+    let mut rooms: Vec<_> = db.memberships(&user, &settings.service.domain)?.into_iter().filter_map(describe).collect();
+    rooms.extend(invitations::rooms(db, &row.name)?);
+    Ok(rooms)
 }
 
 /// Notices changes for the connected accounts. Rooms on any node make them, so no version of an account reflects them.

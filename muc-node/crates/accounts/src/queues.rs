@@ -167,7 +167,7 @@ impl Accounts {
             Job::Request(iq) if Inquiry::parse(iq).is_some() || self.message_to_resend(iq).is_some() => {
                 Lane::Conversation
             }
-            Job::Request(iq) if Needs::of(iq) != Needs::Write => Lane::Read,
+            Job::Request(iq) if Needs::of(iq) != Needs::Write && self.inviting_room(iq).is_none() => Lane::Read,
             Job::Reload => Lane::Read,
             Job::Request(_) | Job::Message(_) | Job::Slot(_) | Job::DeliverMessages => Lane::Write,
         })

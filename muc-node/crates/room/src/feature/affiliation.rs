@@ -6,7 +6,7 @@ use warren_model::{Affiliation, AffiliationRow, Row};
 use warren_xmpp::{Condition, ErrorType};
 
 use super::admin::{Actor, FORBIDDEN, NOT_ALLOWED};
-use super::{affiliation_versions, dismissal, groups, leave, oversight, register, role};
+use super::{affiliation_versions, dismissal, groups, invite, leave, oversight, register, role};
 use crate::federation::sharing::IS_MOVING;
 use crate::io::Effect;
 use crate::payload::{Cause, Leave};
@@ -107,6 +107,10 @@ pub(crate) fn set(
         value,
     );
     let was_banned = room.affiliations.get(user).is_some_and(|row| row.value == Affiliation::Outcast);
+    let is_added = value >= Affiliation::Member && room.affiliations.listed(user) < Affiliation::Member;
+    if is_added && room.info.config().members_only && room.info.shares().source().is_some() {
+        invite::inform_account(&room.info, &mut room.outbox, user);
+    }
     // The new entry inherits the old entry's other fields if the user is now at least a member, or if the affiliation
     // is unchanged. A member therefore keeps the reserved nick (XEP-0045 9.1). A repeated ban keeps its `legacy_jid`
     // flag, which makes the ban match Unicode variants of the address.
@@ -209,6 +213,9 @@ pub(super) fn set_by_admin(
     actor: Option<&Nick>,
 ) {
     dismissal::record(room, user, value);
+    if value >= Affiliation::Member && room.affiliations.listed(user) < Affiliation::Member {
+        invite::inform_account(&room.info, &mut room.outbox, user);
+    }
     if groups::is_granted(&room.info, &room.affiliations, user, value) {
         set(room, user, value, Some(groups::REASON), actor, true);
     } else {

@@ -8,8 +8,9 @@ use std::collections::VecDeque;
 
 use jid::{BareJid, Jid};
 use warren_model::Affiliation;
+use warren_model::conversation::is_conversation;
 use warren_xmpp::form::is_true;
-use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, MessageType, StanzaWriter, ns};
+use warren_xmpp::{ChildRef, Condition, Content, El, ErrorType, IqType, MessageType, StanzaWriter, ns};
 
 use super::affiliation::{self, AFFILIATIONS_FULL, MAX_AFFILIATION_BYTES};
 use super::settings::{ControlledBy, Kind as Values, Setting, flag};
@@ -258,6 +259,16 @@ pub(crate) fn send_invitation(
         .el(direct)
         .el(El::new("body").text(&text));
     outbox.send(invitee, message.finish().to(invitee));
+    inform_account(info, outbox, &invitee.to_bare());
+}
+
+/// Has a direct user's account list the room on all devices, even if the user has declined it before.
+pub(super) fn inform_account(info: &RoomInfo, outbox: &mut Outbox, user: &BareJid) {
+    let is_direct_user = info.site().direct_domain.as_deref() == Some(user.domain().as_str());
+    if is_direct_user && !affiliation::is_domain_entry(user) && !is_conversation(info.jid()) {
+        let request = StanzaWriter::new(IqType::Set).from(info.jid().as_str()).id(Some("invited"));
+        outbox.send(user, request.el(El::ns("invited", ns::WARREN_MEMBERS)).finish().to(user));
+    }
 }
 
 /// Builds the outgoing `<invite/>` or `<decline/>`, copying only the reason and the thread from `child`.
