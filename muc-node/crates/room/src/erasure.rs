@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Affiliation, AffiliationRow, LogKind, LogRow, RoomConfig, Seq, UnixMs};
 use warren_xmpp::{Content, El, ns};
 
-use crate::feature::{Moderation, moderation_notice};
+use crate::feature::{Moderation, foreign_occupant_id, moderation_notice};
 use crate::ids::Keys;
 use crate::payload::{Message, Payload, RoleChange};
 use crate::store_tools::{Author, prosody_occupant_id};
@@ -90,6 +90,12 @@ impl Erasure {
             latest_at: UnixMs(0),
             report: Report::default(),
         }
+    }
+
+    /// Adds the ids that the user has in other sites' rooms. A moderation that arrived late has only one of those.
+    pub(crate) fn known_as(mut self, ids: &[Box<str>]) -> Self {
+        self.occupant_ids.extend(ids.iter().filter_map(|id| foreign_occupant_id(id)));
+        self
     }
 
     /// The user who is being erased.
@@ -246,8 +252,8 @@ impl Erasure {
         }
     }
 
-    /// Whether the element `name` in `xml` names the user as a moderator (XEP-0425). The moderation of another site
-    /// has only a nickname if its moderator was absent here.
+    /// Whether the element `name` in `xml` names the user as a moderator (XEP-0425). An imported moderation
+    /// may have only a nickname.
     fn is_moderator_in(&self, xml: &[u8], name: &str) -> bool {
         let content = Content::parse(xml).unwrap_or_default();
         let details = content.find(name, ns::RETRACT).map(|element| element.children()).unwrap_or_default();

@@ -87,6 +87,7 @@ pub use disco::{conference_info, disco_node};
 pub use iq::non_occupant_error;
 pub(crate) use message::sanitize_message;
 pub use moderate::{Moderation, moderation_notice};
+pub(crate) use moderate::{foreign_moderator_id, foreign_occupant_id};
 pub(crate) use subject::is_subject as subject_only;
 pub use transient::is_transient_message;
 

@@ -20,6 +20,10 @@ use crate::state::{DecodedRow, Entry, Occupants, Refusal};
 pub(super) const FEATURE: Feature =
     Feature { vars: &[ns::MODERATE, ns::MODERATE_0, ns::RETRACT, ns::RETRACT_TOMBSTONE], handle };
 
+/// No occupant id that a room computes has a colon.
+const FOREIGN_ID_PREFIX: &str = "peer:";
+const MAX_FOREIGN_ID_BYTES: usize = 64;
+
 /// A moderator's request to remove a message.
 #[derive(Debug)]
 pub(crate) struct Request {
@@ -47,6 +51,19 @@ impl Moderation {
         let by = inner.find("moderated", ns::MODERATE)?.attr("by").and_then(|by| Jid::new(&by).ok());
         Some(Self { id: retract.attr("id")?.into(), by, reason: reason(&inner) })
     }
+}
+
+/// The occupant id in the moderation or the tombstone `content`, as [`foreign_occupant_id`] returns it.
+pub(crate) fn foreign_moderator_id(content: &Content) -> Option<Box<str>> {
+    let removal = content.find("retract", ns::RETRACT).or_else(|| content.find("retracted", ns::RETRACT))?.children();
+    let details = removal.find("moderated", ns::MODERATE)?.children();
+    foreign_occupant_id(&details.find("occupant-id", ns::OCCUPANT_ID)?.attr("id")?)
+}
+
+/// Marks an occupant id of another site's room, so that the site cannot name one of this room's occupants with it.
+pub(crate) fn foreign_occupant_id(id: &str) -> Option<Box<str>> {
+    let id = id.strip_prefix(FOREIGN_ID_PREFIX).unwrap_or(id);
+    (id.len() <= MAX_FOREIGN_ID_BYTES).then(|| format!("{FOREIGN_ID_PREFIX}{id}").into())
 }
 
 fn reason(content: &Content) -> Option<String> {

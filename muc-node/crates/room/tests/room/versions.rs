@@ -1,6 +1,6 @@
 //! The removal of a corrected message, at any distance and on every site.
 
-use warren_model::{Affiliation, PeerConfig, RemoteModeration, RoomConfig};
+use warren_model::{Affiliation, PeerConfig, RecordRow, RemoteModeration, RoomConfig, Row};
 use warren_room::Site;
 use warren_xmpp::ns;
 
@@ -165,4 +165,52 @@ fn message_that_arrives_after_its_moderation_and_many_others_is_removed() {
         ));
     }
     assert!(room.log_contains("harmless") && !room.log_contains("secret"));
+}
+
+#[test]
+fn room_reports_when_it_forgets_the_id_of_a_removed_message() {
+    let mut room = room_of_ann();
+    let keys = (0..64).map(|bucket| format!("removed-ids {bucket}")).chain(["removed-ids".to_owned()]);
+    let full = |(number, key): (u64, String)| {
+        let body = (0..1024).flat_map(|n| (n * 65 + number).to_be_bytes()).collect();
+        Row::Record(RecordRow { key: key.into(), body })
+    };
+    room.commit((0..).zip(keys).map(full).collect());
+    room.restart();
+    write(&mut room, ANN, "a", None, "secret");
+    assert_eq!(remove(&mut room, ANN, "a", false).exceeded_limits(), ["removedIds"]);
+}
+
+#[test]
+fn erasure_tells_apart_the_moderators_whose_moderations_arrived_after_they_had_left() {
+    const MODERATORS: [&str; 2] = ["erased@s0.lit/a", "kept@s0.lit/a"];
+    let mut sites = three_sites(None, site_config, NOW.wall);
+    let mut config = sites.rooms[SHIP].room.config().clone();
+    config.affiliations = MODERATORS.map(|it| (it.parse::<jid::Jid>().unwrap().into_bare(), Affiliation::Owner)).into();
+    sites.act(SHIP, |room| room.declare(config));
+    let mut ids = Vec::new();
+    for moderator in MODERATORS {
+        sites.act(SHIP, |room| room.join(moderator, "Duty"));
+        sites.act(SHIP, |room| room.send_message(moderator, "<body>hello</body>"));
+        sites.act(SHIP, |room| room.leave(moderator, "Duty"));
+        sites.act(SHIP, |room| room.send_message(&user(SHIP), "<body>rude</body>"));
+        ids.push(newest_id(&sites.rooms[SHIP]));
+    }
+    sites.offline.insert(SHIP);
+    for ((moderator, id), reason) in MODERATORS.iter().zip(ids).zip(["first reason", "second reason"]) {
+        let removal = format!("<retract xmlns='{}'/><reason>{reason}</reason>", ns::RETRACT);
+        let request = format!("<moderate xmlns='{}' id='{id}'>{removal}</moderate>", ns::MODERATE);
+        sites.act(SHIP, |room| room.join(moderator, "Duty"));
+        sites.act(SHIP, |room| room.send_iq(moderator, "set", &request));
+        sites.act(SHIP, |room| room.leave(moderator, "Duty"));
+    }
+    sites.wait(120);
+    sites.offline.clear();
+    sites.wait(600);
+    assert_eq!(ALL.map(|at| sites.rooms[at].log_contains("first reason")), [true; 3]);
+
+    sites.act(SHIP, |room| room.erase_user("erased@s0.lit"));
+    sites.wait(120);
+    assert_eq!(ALL.map(|at| sites.rooms[at].log_contains("first reason")), [false; 3]);
+    assert_eq!(ALL.map(|at| sites.rooms[at].log_contains("second reason")), [true; 3]);
 }
