@@ -6,8 +6,8 @@ use anyhow::Context;
 use jid::BareJid;
 use warren_model::files::{FileQuery, FileRow};
 use warren_model::{
-    Address, AffiliationRow, Body, BodySummary, LoadLimits, LogRow, Object, Query, QueryResult, RoomId, RoomInstance,
-    RoomRow, RoomRows, RoomSummary, Secret, Seq, ServiceConfig,
+    Address, AffiliationRow, Body, BodySummary, LoadLimits, LogKind, LogRow, Object, Query, QueryResult, RoomId,
+    RoomInstance, RoomRow, RoomRows, RoomSummary, Secret, Seq, ServiceConfig,
 };
 use warren_room::store_tools::config_to_store;
 pub use warren_room::store_tools::{Author, imported_author as imported_occupant_id};
@@ -126,6 +126,24 @@ pub fn uploads(store: &mut dyn Reader, user: &BareJid) -> Result<Vec<FileRow>, S
     }
 }
 
+/// Whether a room's log has a message or a subject that `user` has written.
+///
+/// # Errors
+/// When the store cannot be read.
+pub fn has_messages_of(store: &mut dyn Reader, room: RoomId, user: &BareJid) -> Result<bool, StoreError> {
+    let is_own = |row: &LogRow| {
+        matches!(row.kind, LogKind::Message | LogKind::Subject)
+            && row.jid.as_ref().is_some_and(|it| it.to_bare() == *user)
+    };
+    let mut after = Seq(0);
+    while let Some(page) = next_page(store, room, &mut after)? {
+        if page.iter().any(is_own) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 /// Reads the next page of a room log and advances `after`. Returns `None` at the end of the log.
 ///
 /// # Errors
@@ -134,6 +152,6 @@ pub fn next_page(store: &mut dyn Reader, room: RoomId, after: &mut Seq) -> Resul
     let mut rows = store.page(room, *after, PAGE_SIZE)?;
     let Some(last) = rows.last() else { return Ok(None) };
     *after = last.seq;
-    rows.retain(|row| row.kind != warren_model::LogKind::ExpiredVisits);
+    rows.retain(|row| row.kind != LogKind::ExpiredVisits);
     Ok(Some(rows))
 }

@@ -1,12 +1,14 @@
 //! What takes up a store's space, and who is refused when it runs out.
 
+mod uploads;
+
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use data_encoding::BASE64;
 use rusqlite::Connection;
-use warren_testkit::acceptor::Acceptor;
-use warren_testkit::direct::files::noise;
+use warren_testkit::acceptor::{Acceptor, Link};
+use warren_testkit::direct::files::{Response, noise};
 use warren_testkit::direct::{Connector, DirectClient};
 use warren_testkit::site::{Fleet, SERVICE_FILE, Site};
 
@@ -85,6 +87,7 @@ spec:
   domain: rooms.hq.lit
   homeDomains: [hq.lit]
   transport: {{component: {{host: 127.0.0.1, port: {}, secretRef: {{name: secrets, key: component}}}}}}
+  roomCreation: Anybody
   allowedRooms: {{tenants: [{{namespace: payments}}, {{namespace: billing}}]}}
   files: {{enabled: true, guestUploads: true}}
   limits: {{bytesPerSecond: 100Mi, sentBytesPerSecond: 100Mi, messagesPerSecond: 1000, {limits}}}
@@ -203,6 +206,58 @@ async fn guest_foreign_domain_and_tenant_cannot_fill_a_small_store() -> Result<(
     let mut site = shared_site(&server, "").await?;
     site.store = format!("{}?max_page_count={}", site.store, STORE_BYTES / 4096);
     check_that_nobody_else_fills_the_store(site, &server).await
+}
+
+/// A running [`shared_site`] whose store is filled to `percent`.
+async fn filled_site(server: &Acceptor, percent: usize) -> Result<(Site, Link)> {
+    let mut site = shared_site(server, &format!("storeBytes: {STORE_BYTES}")).await?;
+    let ((), link) = tokio::join!(site.start(), server.accept(TIMEOUT));
+    let db = Connection::open(site.path("rooms.db"))?;
+    let used = db.query_row("SELECT page_count * page_size FROM pragma_page_count, pragma_page_size", [], |row| {
+        row.get::<_, u32>(0)
+    })?;
+    let ballast = STORE_BYTES / 100 * percent - used as usize;
+    db.execute_batch(&format!("CREATE TABLE ballast (x BLOB); INSERT INTO ballast VALUES (zeroblob({ballast}))"))?;
+    site.wait_for_finding("status", "StoreAlmostFull").await;
+    Ok((site, link?))
+}
+
+/// Submits the form of a guest without an invitation.
+async fn create_guest(site: &Site) -> Result<Response> {
+    let headers = [("Content-Type", "application/x-www-form-urlencoded"), ("Origin", &site.url(""))];
+    site.request("POST", "/guest", &headers, b"nick=Visitor").await
+}
+
+#[tokio::test]
+async fn outsider_gets_no_room_and_no_account_from_the_reserve() -> Result<()> {
+    let server = Acceptor::bind(SECRET).await?;
+    let (site, mut link) = filled_site(&server, 86).await?;
+    let muc = "<x xmlns='http://jabber.org/protocol/muc'/>";
+    link.send(format!("<presence from='{STRANGER}' to='new@rooms.hq.lit/stranger'>{muc}</presence>")).await?;
+    let reply = String::from(&link.expect("a presence", TIMEOUT, |stanza| stanza.name() == "presence").await?);
+    assert!(reply.contains(TOO_FULL), "{reply}");
+    let page = create_guest(&site).await?.text();
+    assert!(page.contains("too full"), "{page}");
+    site.enter("new@rooms.hq.lit").await.map(drop)
+}
+
+#[tokio::test]
+async fn restart_renews_no_share() -> Result<()> {
+    let server = Acceptor::bind(SECRET).await?;
+    let (mut site, _link) = filled_site(&server, 76).await?;
+    flood_webhook(&site, "payments").await?;
+    // The node stores the shares with its next measurement.
+    tokio::time::sleep(Duration::from_secs(6)).await;
+    flood_webhook(&site, "payments").await?;
+    let ((), _link) = tokio::join!(site.start(), server.accept(TIMEOUT));
+    site.wait_for_finding("status", "StoreAlmostFull").await;
+    let mut accepted = 0;
+    while post(&site, "payments", &text(4000, accepted)).await? == 200 {
+        accepted += 1;
+        assert!(accepted < 30, "the tenant has a new share");
+    }
+    assert_eq!(post(&site, "billing", "db2 is down").await?, 200);
+    Ok(())
 }
 
 #[tokio::test]

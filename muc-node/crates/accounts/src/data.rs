@@ -28,6 +28,8 @@ const MAX_GUEST_DATA_BYTES: usize = 64 << 10;
 /// An anonymous guest's data is held in memory.
 const MAX_ANONYMOUS_DATA_BYTES: usize = 8 << 10;
 const MAX_MESSAGE_BYTES: usize = 48 << 10;
+/// Anybody in a room can cause a waiting message, so a store that fills up refuses the larger ones.
+const ALWAYS_STORED_BYTES: usize = 2 << 10;
 
 /// The calls from the client listeners. None of them blocks.
 impl Accounts {
@@ -66,10 +68,11 @@ impl Accounts {
         let (Some(from), Some(account)) = (&stanza.head.from, stanza.head.to.as_ref().map(Jid::to_bare)) else {
             return;
         };
-        // A room has only one inquiry outstanding, so those need no rate limit.
+        // A room has only one inquiry outstanding, and the rooms limit invitations, so those need no rate limit.
         if stanza.head.kind() == Kind::Iq
             && Inquiry::parse(&stanza).is_none()
             && self.message_to_resend(&stanza).is_none()
+            && self.inviting_room(&stanza).is_none()
         {
             let needs = Needs::of(&stanza);
             let is_search = people::request(&stanza).is_some();
@@ -82,6 +85,13 @@ impl Accounts {
             if !self.0.queues.admit(&requester, cost) {
                 return self
                     .refuse(&stanza, &Error::Throttled("too many requests for account data: slow down".to_owned()));
+            }
+            if needs == Needs::Write
+                && name_of(&account).starts_with(GUEST_PREFIX)
+                && self.online().transient_data(&account).is_none()
+                && let Err(error) = self.take_space(stanza.content.bytes().len())
+            {
+                return self.refuse(&stanza, &error);
             }
         }
         if !self.0.queues.has_room() {
@@ -147,6 +157,11 @@ impl Accounts {
         if let Some(message) = self.message_to_resend(iq) {
             let verdict = self.resend(message).await?;
             self.respond(iq, result_reply(&iq.head, Some(verdict.to_element())));
+            return Ok(());
+        }
+        if let Some(room) = self.inviting_room(iq) {
+            self.record_invitation(account, room).await?;
+            self.respond(iq, result_reply(&iq.head, None));
             return Ok(());
         }
         let transient = self.online().transient_data(account).cloned();
@@ -231,6 +246,9 @@ impl Accounts {
         }
         let max = self.current_settings()?.clients.limits.max_offline_messages as usize;
         let (account, topic) = (name_of(&message.account), Sha256::digest(&message.topic).to_vec());
+        if message.stanza.len() > ALWAYS_STORED_BYTES || account.starts_with(GUEST_PREFIX) {
+            self.take_space(message.stanza.len())?;
+        }
         let room = inbox::source_room(stanza);
         self.write(move |tx| {
             if tx.account(&account)?.is_none_or(|row| row.disabled) {

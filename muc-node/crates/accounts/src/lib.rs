@@ -21,6 +21,7 @@ mod directory;
 mod files;
 mod guests;
 mod inbox;
+mod invitations;
 mod known_networks;
 mod links;
 mod login;
@@ -64,10 +65,10 @@ use warren_model::people::{Names, People};
 use warren_model::push::Push;
 use warren_model::{Blocklists, ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
 use warren_os::entropy;
-use warren_store::StoreError;
 pub use warren_store::accounts::{AccountKind, AccountLinkRow, LinkPurpose};
 use warren_store::accounts::{AccountRow, AccountStore, Snapshot, Transaction};
 use warren_store::files::FileStore;
+use warren_store::{BulkSpace, StoreError};
 use warren_xmpp::Stanza;
 
 pub use self::account_links::{LinkTerms, end_declared_link, new_link_url};
@@ -287,6 +288,8 @@ struct Shared {
     position_writer: Pool<AccountStore>,
     file_readers: Pool<FileStore>,
     file_writer: Pool<FileStore>,
+    /// What is left for the writes that a store refuses first when it fills up.
+    space: BulkSpace,
     hashers: Pool<()>,
     site_key: OnceCell<Secret>,
     throttle: Mutex<Throttle>,
@@ -355,6 +358,7 @@ impl Accounts {
             position_writer: connections("position-writer", 1)?,
             file_readers: file_connections("file-reader", READER_COUNT)?,
             file_writer: file_connections("file-writer", 1)?,
+            space: store.connect_files()?.space(),
             hashers: Pool::start("password-hasher", vec![(); HASHER_COUNT]).context(cannot_start)?,
             site_key: OnceCell::new(),
             throttle: Mutex::default(),
@@ -449,6 +453,14 @@ impl Accounts {
         let value = self.0.writer.run(move |store| store.write(job)).await??;
         self.0.wake.notify_one();
         Ok(value)
+    }
+
+    /// Refuses a write of a guest, or on an outsider's behalf, if it would take the space that the store keeps for messages.
+    fn take_space(&self, bytes: usize) -> Result<()> {
+        if self.0.space.take(bytes as u64) {
+            return Ok(());
+        }
+        Err(Error::Throttled("the service's store is too full: tell its administrator".to_owned()))
     }
 
     fn online(&self) -> MutexGuard<'_, Online> {

@@ -1,4 +1,4 @@
-//! The space that is left for the writers that bypass the group commit: uploads and the search index.
+//! The space that is left for the writers that bypass the group commit: uploads, the search index and the data of guests.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -24,7 +24,7 @@ impl BulkSpace {
     }
 
     /// Subtracts `bytes` and returns true, unless less is left.
-    pub(crate) fn take(&self, bytes: u64) -> bool {
+    pub fn take(&self, bytes: u64) -> bool {
         self.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| left.checked_sub(bytes)).is_ok()
     }
 }

@@ -82,3 +82,20 @@ async fn read_overtakes_the_blocked_writes_of_other_accounts_whose_delay_is_repo
     assert_eq!(node.remaining_output().await.len(), 100);
     eventually("no delay", || delay().is_zero().then_some(())).await;
 }
+
+#[tokio::test]
+async fn store_that_fills_up_refuses_the_data_of_guests_only() {
+    let site = Site::new();
+    let node = site.node();
+    node.add("ann", &[]).await;
+    let (_, _, guest, _) = node.admit_guest().await;
+    node.accounts.0.space.set(0);
+    let private = "<query xmlns='jabber:iq:private'><note xmlns='test'>text</note></query>";
+    for (user, expected) in [(&*guest, "too full"), ("ann", "type='result'")] {
+        for request in [private, &publish(ROOM, "m")] {
+            node.send_iq(user, "set", "write", request);
+            let reply = node.expect("id='write'").await;
+            assert!(reply.contains(expected), "{reply}");
+        }
+    }
+}

@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 use warren_model::RoomConfig;
 use warren_model::capacity::{Level, StoreSpace};
 use warren_room::{Purpose, Site};
-use warren_xmpp::{MessageType, Stanza, ns};
+use warren_xmpp::{MessageType, PresenceType, Stanza, ns};
 
 use super::peers::is_file_transfer;
+use crate::Node;
 
 /// The name of the limit in the metrics.
 pub(crate) const STORE_BYTES: &str = "storeBytes";
@@ -21,7 +22,7 @@ const MAX_SIGNAL_BYTES: usize = 2 << 10;
 /// Until the next measurement, a row counts this many times, because the database also needs indexes and partial pages.
 const GROWTH_FACTOR: u64 = 2;
 
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug)]
 enum Party {
     /// All guests together, because anybody can become many guests.
     Guests,
@@ -72,14 +73,20 @@ impl Claim {
 
     fn of_peer(stanza: &Stanza, domain: &str) -> Option<Self> {
         let bytes = stanza.content.bytes().len();
-        if stanza.head.type_ != MessageType::Groupchat {
+        let extensions = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()).unwrap_or_default();
+        let is_repeated = extensions.has_ns(ns::WARREN_FMUC);
+        let is_presence = stanza.head.type_ == PresenceType::Available;
+        // A presence outside the sequence starts a sync, without which no alert arrives.
+        if is_presence && is_repeated && !extensions.has("s", ns::WARREN_FMUC) {
+            return None;
+        }
+        if stanza.head.type_ != MessageType::Groupchat && !is_presence {
             let is_bulk = bytes > MAX_SIGNAL_BYTES && is_file_transfer(stanza);
             let claim = Self { party: None, purpose: Purpose::Chat, level: Level::Shares, bytes, is_repeated: true };
             return is_bulk.then_some(claim);
         }
-        let purpose = Purpose::of(stanza)?;
-        let fmuc = stanza.content.find("fmuc", ns::FMUC);
-        let is_repeated = fmuc.is_some_and(|fmuc| fmuc.children().has_ns(ns::WARREN_FMUC));
+        // Anybody on the peer's site can join again and again, which must not use up the share for deletions.
+        let purpose = if is_presence { Purpose::Chat } else { Purpose::of(stanza)? };
         // Other software cannot wait, so its messages are taken for as long as any are.
         let party = is_repeated.then(|| Party::Peer(domain.into()));
         let level = if is_repeated && purpose == Purpose::Chat { Level::Users } else { Level::Alerts };
@@ -92,6 +99,16 @@ fn tenant_of(room: &RoomConfig) -> Option<Party> {
     if is_tenants { room.namespace().map(|namespace| Party::Tenant(namespace.into())) } else { None }
 }
 
+/// The bytes that each party has written for each purpose since the store reached [`Level::Shares`].
+type Shares = BTreeMap<Box<str>, u64>;
+
+impl Node {
+    /// The used shares of a store that is filling up. The caller stores them, so that a restart renews none.
+    pub fn store_shares(&self) -> &BTreeMap<Box<str>, u64> {
+        &self.host.capacity().shares
+    }
+}
+
 /// This node's estimate of the store's space, and the shares that the parties have used.
 #[derive(Debug, Default)]
 pub(crate) struct Capacity {
@@ -99,8 +116,7 @@ pub(crate) struct Capacity {
     measured: Option<(StoreSpace, u64)>,
     /// The estimated space of all rows that this node has submitted.
     written: u64,
-    /// What each party has written for each purpose since the store reached [`Level::Shares`].
-    shares: BTreeMap<(Party, Purpose), u64>,
+    shares: Shares,
     refusals: u64,
 }
 
@@ -110,6 +126,14 @@ impl Capacity {
         self.measured = space.map(|space| (space, written));
         if space.is_none_or(|space| !space.has_reached(Level::Shares)) {
             self.shares.clear();
+        }
+    }
+
+    /// Adopts what earlier processes and other nodes have counted.
+    pub(crate) fn merge_shares(&mut self, stored: Shares) {
+        for (name, bytes) in stored {
+            let used = self.shares.entry(name).or_default();
+            *used = bytes.max(*used);
         }
     }
 
@@ -153,10 +177,23 @@ impl Capacity {
         Some(StoreSpace { used: space.used.saturating_add(self.written - written), ..space })
     }
 
-    fn share_of(&self, claim: &Claim) -> Option<(Party, Purpose)> {
-        let key = (claim.party.clone()?, claim.purpose);
-        let is_surplus =
-            matches!(key.0, Party::Domain(_)) && self.shares.len() >= MAX_SHARES && !self.shares.contains_key(&key);
-        Some(if is_surplus { (Party::Domain(Box::default()), claim.purpose) } else { key })
+    /// The name of a claim's share, which is stored.
+    fn share_of(&self, claim: &Claim) -> Option<Box<str>> {
+        let purpose = match claim.purpose {
+            Purpose::Chat => "chat",
+            Purpose::Alert => "alerts",
+            Purpose::Upkeep => "upkeep",
+        };
+        let name = match claim.party.as_ref()? {
+            Party::Guests => format!("{purpose} guests"),
+            Party::Tenant(namespace) => format!("{purpose} tenant {namespace}"),
+            Party::Peer(domain) => format!("{purpose} peer {domain}"),
+            Party::Domain(domain) => {
+                let own = format!("{purpose} domain {domain}");
+                let is_surplus = self.shares.len() >= MAX_SHARES && !self.shares.contains_key(&*own);
+                if is_surplus { format!("{purpose} domains") } else { own }
+            }
+        };
+        Some(name.into())
     }
 }

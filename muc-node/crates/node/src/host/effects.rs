@@ -13,7 +13,7 @@ use warren_room::{Effect, Input, NewRoom, Room, Site, is_peer_join};
 use warren_store::estimated_row_bytes;
 use warren_xmpp::broadcast::{Output, PathState, ReplayMark};
 use warren_xmpp::direct::is_message_error;
-use warren_xmpp::{IqType, Kind, MessageType, Stanza, ns};
+use warren_xmpp::{IqType, Kind, MessageType, PresenceType, Stanza, ns};
 
 use crate::admission::capacity::Claim;
 use crate::host::barrier::Entry;
@@ -96,7 +96,7 @@ impl HostedRoom {
             if !claim.is_repeated {
                 return self.refuse(&item, refuse::store_too_full, cx.out);
             }
-            if stanza.head.kind() == Kind::Message
+            if (stanza.head.kind() == Kind::Message || stanza.head.type_ == PresenceType::Available)
                 && let Some(from) = &stanza.head.from
             {
                 self.waiting_peers.insert(from.domain().as_str().into(), cx.now.mono);

@@ -3,11 +3,12 @@
 use jid::BareJid;
 use warren_model::conversation::is_conversation;
 use warren_model::rows::Tombstone;
-use warren_model::{Query, RoomRows, WriteId};
+use warren_model::{Query, RoomConfig, RoomRows, WriteId};
 use warren_room::command::Error;
 use warren_room::tombstone::refuse_join;
 use warren_room::{HISTORY_WINDOW, Input, NewRoom, ReadId, Room};
 
+use crate::admission::capacity::Claim;
 use crate::host::barrier::Entry;
 use crate::host::hosted::{Cx, HostedRoom, RETRY_DELAY, State};
 use crate::host::io::Out;
@@ -181,7 +182,14 @@ impl HostedRoom {
                     return self.run_parked(cx);
                 }
             };
+            let claim = Claim::of_stanza(&join, &RoomConfig::default(), &cx.shared.site);
+            let written = cx.shared.capacity.written();
             match decision {
+                Ok(_) if claim.as_ref().is_some_and(|claim| !cx.shared.capacity.admits(claim)) => {
+                    // The node already counts the room against the user's quota.
+                    cx.out.push_back(Out::Absent(self.jid.clone()));
+                    self.refuse(&item, refuse::store_too_full, cx.out);
+                }
                 Ok(declared) => {
                     let mut effects = Vec::new();
                     let site = cx.shared.site.clone();
@@ -195,6 +203,9 @@ impl HostedRoom {
                     );
                     self.activate(room, cx);
                     self.queue_effects(effects, Entry { item: Some(item), ..Entry::default() }, cx);
+                    if let Some(claim) = &claim {
+                        cx.shared.capacity.charge(claim, written);
+                    }
                     self.report_unhealthy_paths(cx);
                     return self.run_parked(cx);
                 }

@@ -23,6 +23,7 @@ mod read;
 pub(crate) mod reserved;
 mod rooms;
 mod rows;
+mod shares;
 mod subscriptions;
 mod write;
 

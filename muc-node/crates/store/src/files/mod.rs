@@ -72,6 +72,11 @@ impl FileStore {
         Self { space, ..self }
     }
 
+    /// The space on which the uploads draw.
+    pub fn space(&self) -> BulkSpace {
+        self.space.clone()
+    }
+
     /// Reads a file's record ([`FileQuery::Get`]).
     pub fn get(&mut self, id: FileId) -> Result<Option<FileRow>, StoreError> {
         let QueryResult::Files(mut files) = self.query(&FileQuery::Get(id))? else { mismatch() };
