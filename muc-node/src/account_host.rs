@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -38,18 +38,16 @@ pub(crate) fn start(
     store: &StoreUrl,
     hub: &Hub,
     c2s: &C2s,
-    api: &Arc<api::Context>,
+    api: &api::Context,
     push: PushSender,
 ) -> anyhow::Result<(Accounts, Threads)> {
     let port = hub.attach(Role::Accounts).context("the event loop has stopped")?;
     let host = Arc::new(NodeHost {
         c2s: c2s.clone(),
-        hub: hub.clone(),
         rooms: hub.sender(),
         control: api.control().clone(),
         health: api.health().clone(),
         push,
-        api: Arc::downgrade(api),
     });
     let database = MeasuredDatabase { url: store, space: api.health().store().bulk_space() };
     let (accounts, threads) = Accounts::start(&database, hub.settings(), host, |accounts| receive(accounts, port))?;
@@ -107,13 +105,10 @@ impl Database for MeasuredDatabase<'_> {
 
 struct NodeHost {
     c2s: C2s,
-    hub: Hub,
     rooms: Sender,
     control: Control,
     health: Arc<Health>,
     push: PushSender,
-    /// Weak, because the context holds the accounts.
-    api: Weak<api::Context>,
 }
 
 impl Host for NodeHost {
@@ -139,13 +134,6 @@ impl Host for NodeHost {
         });
     }
 
-    fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool> {
-        Box::pin(async {
-            let Some(api) = self.api.upgrade() else { return false };
-            api.all_nodes_support_conversations().await
-        })
-    }
-
     fn count_dropped_notification(&self) {
         self.push.count_dropped();
     }
@@ -158,10 +146,6 @@ impl Host for NodeHost {
         self.health.clock().read()
     }
 
-    fn has_older_nodes(&self) -> bool {
-        self.hub.has_older_nodes()
-    }
-
     fn disconnect(&self, account: &BareJid, credential: u64, reason: &str) {
         self.c2s.disconnect(account, Some(credential), reason);
     }
@@ -172,10 +156,6 @@ impl Host for NodeHost {
 
     fn report_lost_topics(&self, names: BTreeSet<String>) {
         self.health.observations().web().set_lost_topics(names);
-    }
-
-    fn needs_versioned_positions(&self) -> bool {
-        self.health.load().has_older_nodes()
     }
 
     fn report_request_delay(&self, delay: Duration) {

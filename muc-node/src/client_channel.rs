@@ -7,7 +7,7 @@
 mod settings;
 
 use std::ops::Deref;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
@@ -179,7 +179,6 @@ pub struct Hub {
     sender: Sender,
     ports: Arc<Mutex<Ports>>,
     settings: watch::Receiver<Option<Arc<ClientSettings>>>,
-    has_older_nodes: Arc<AtomicBool>,
     stopping: watch::Receiver<bool>,
 }
 
@@ -192,11 +191,6 @@ impl Hub {
     /// The current configuration, or `None` while the service accepts no direct clients.
     pub fn settings(&self) -> watch::Receiver<Option<Arc<ClientSettings>>> {
         self.settings.clone()
-    }
-
-    /// Whether a node of the site runs an earlier release. It is published with the settings.
-    pub fn has_older_nodes(&self) -> bool {
-        self.has_older_nodes.load(Ordering::Relaxed)
     }
 
     /// Becomes true when the node shuts down. Threads must then end their sessions and drop their ports. The sessions
@@ -247,7 +241,6 @@ impl Endpoint {
             sender: Sender { events: sender, budget: Budget::new(MAX_EVENT_BYTES) },
             ports: Arc::new(Mutex::new(Some(Vec::new()))),
             settings: settings.subscribe(),
-            has_older_nodes: Arc::default(),
             stopping: stopping.subscribe(),
         };
         Self { hub, events, next_event: None, deliveries: Budget::new(MAX_DELIVERY_BYTES), settings, stopping }
@@ -260,7 +253,6 @@ impl Endpoint {
 
     /// Publishes the node's configuration to the threads if it has changed.
     pub fn publish_settings(&mut self, node: &Node) {
-        self.hub.has_older_nodes.store(node.site().has_older_nodes, Ordering::Relaxed);
         if !node.is_storing_service() {
             self.settings.update(node.registry(), node.site());
         }

@@ -184,11 +184,7 @@ impl Cluster {
                 self.sessions.insert(node);
                 self.peer_link_events.push(PeerLinkEvent::Connected(node));
                 self.member.notify(MemberInput::Ready(self.sessions.clone()));
-                Some(if self.peers.supports_overtaking(node) {
-                    Input::Connected(node)
-                } else {
-                    Input::ConnectedToOlder(node)
-                })
+                Some(Input::Connected(node))
             }
             Event::Disconnected(node) => {
                 self.sessions.remove(&node);
@@ -198,10 +194,7 @@ impl Cluster {
                 Some(Input::Disconnected(node))
             }
             Event::Refused(node) => Some(Input::ConnectionRefused(node)),
-            Event::Frame(
-                node,
-                proto::Frame { what: Some(What::Shards(proto::Shards { peer_link: Some(link), .. })) },
-            ) => {
+            Event::Frame(node, proto::Frame { what: Some(What::PeerLink(link)) }) => {
                 self.peer_link_events.push(PeerLinkEvent::Message(node, link));
                 None
             }
@@ -240,8 +233,7 @@ impl Cluster {
     /// Queues a message about a compact link for the node `to`, or for all connected nodes.
     pub fn queue_peer_link(&mut self, to: Option<Incarnation>, message: &proto::PeerLink) {
         for node in self.sessions.iter().filter(|node| to.is_none_or(|to| to == **node)) {
-            let shards = proto::Shards { peer_link: Some(message.clone()), ..proto::Shards::default() };
-            self.outbox.entry(*node).or_default().push(proto::Frame { what: Some(What::Shards(shards)) });
+            self.outbox.entry(*node).or_default().push(proto::Frame { what: Some(What::PeerLink(message.clone())) });
         }
     }
 

@@ -12,7 +12,6 @@ pub mod audit;
 mod backup;
 mod confirm_clock;
 mod context;
-mod conversations;
 mod dispatch;
 mod members;
 mod pairing;

@@ -4,8 +4,6 @@
 //! connections and the reachability of remote domains. `debug` and `trace` are for developers. The content of messages
 //! is never logged at `info`.
 
-mod renamed;
-
 use std::fs::File;
 use std::io::IsTerminal;
 use std::path::Path;
@@ -82,12 +80,7 @@ pub fn start_in_file(args: &LogArgs, path: &Path) -> anyhow::Result<()> {
 }
 
 fn install(args: &LogArgs, file: Option<Arc<File>>) -> anyhow::Result<()> {
-    let renamed::Translated { mut directives, warnings } = renamed::translate(&args.filter);
-    if !warnings.is_empty() {
-        // The filter may enable only the deprecated target, which would hide the warning.
-        directives.push(format!("{}=warn", module_path!()));
-    }
-    let filter = EnvFilter::try_new(directives.join(",")).with_context(|| {
+    let filter = EnvFilter::try_new(&args.filter).with_context(|| {
         format!("{:?} is not a log filter; write a level such as info (--log, WARREN_LOG)", args.filter)
     })?;
     // A quieter filter must not suppress the audit lines.
@@ -113,9 +106,5 @@ fn install(args: &LogArgs, file: Option<Arc<File>>) -> anyhow::Result<()> {
     } else {
         builder.json().flatten_event(true).with_current_span(false).try_init()
     };
-    started.map_err(|e| anyhow!("logging is already initialised: {e}"))?;
-    for warning in warnings {
-        tracing::warn!("{warning}");
-    }
-    Ok(())
+    started.map_err(|e| anyhow!("logging is already initialised: {e}"))
 }

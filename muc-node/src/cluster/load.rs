@@ -37,11 +37,6 @@ impl ClientLoad {
         others.iter().map(|(node, connections)| Some((*node, (*connections)?))).collect()
     }
 
-    /// Whether a live node runs a release before 0.5.0, which reports no connections.
-    pub fn has_older_nodes(&self) -> bool {
-        self.lock().0.values().any(Option::is_none)
-    }
-
     fn lock(&self) -> MutexGuard<'_, (Census, Duration)> {
         self.others.lock().unwrap_or_else(PoisonError::into_inner)
     }

@@ -33,9 +33,6 @@ pub struct MemberArgs {
     /// across restarts. On Kubernetes, use the pod's name
     #[arg(long, env = "WARREN_NAME", value_name = "NAME")]
     name: Option<String>,
-    /// Deprecated: use --name, which takes precedence
-    #[arg(long, env = "WARREN_POD", value_name = "NAME")]
-    pod: Option<String>,
     /// The lease duration, such as 6s. A node that sends no heartbeat for this long is taken over by another node. Use
     /// the same value on all nodes of a store
     #[arg(long, env = "WARREN_TTL", value_name = "TIME", default_value = "6s", value_parser = parse_duration)]
@@ -45,18 +42,7 @@ pub struct MemberArgs {
 impl MemberArgs {
     /// The name of this node in status reports.
     pub fn name(&self) -> &str {
-        self.given_name().unwrap_or("muc-node")
-    }
-
-    fn given_name(&self) -> Option<&str> {
-        self.name.as_deref().or(self.pod.as_deref())
-    }
-
-    /// Logs a warning for each deprecated flag that is set.
-    pub fn warn_if_deprecated(&self) {
-        if self.pod.is_some() {
-            tracing::warn!(name = self.name(), "--pod and WARREN_POD are deprecated; use --name or WARREN_NAME");
-        }
+        self.name.as_deref().unwrap_or("muc-node")
     }
 
     /// Returns the name and the lease duration for a shared store.
@@ -64,10 +50,10 @@ impl MemberArgs {
     /// # Errors
     /// If the name is missing or the duration is out of range.
     pub fn validate(&self) -> anyhow::Result<(&str, Duration)> {
-        let Some(name) = self.given_name().filter(|name| !name.is_empty()) else {
+        let Some(name) = self.name.as_deref().filter(|name| !name.is_empty()) else {
             bail!(
                 "--name is missing: it identifies a node on a shared store, and lets a restarted node take over \
-                 its own rooms immediately"
+                 its own rooms immediately. Set it, or WARREN_NAME"
             );
         };
         if self.ttl < Duration::from_millis(500) || self.ttl > Duration::from_mins(5) {
@@ -256,12 +242,6 @@ mod tests {
     fn parse(args: &[&str]) -> MemberArgs {
         let command = MemberArgs::augment_args(Command::new("serve").no_binary_name(true));
         MemberArgs::from_arg_matches(&command.get_matches_from(args)).unwrap()
-    }
-
-    #[test]
-    fn the_deprecated_pod_flag_names_the_node_unless_name_is_set() {
-        assert_eq!(parse(&["--pod", "old"]).validate().unwrap().0, "old");
-        assert_eq!(parse(&["--pod", "old", "--name", "new"]).name(), "new");
     }
 
     #[test]

@@ -117,7 +117,6 @@ impl FromStr for AdminAddr {
 /// # Errors
 /// If the node cannot start, or stops because of a fatal error.
 pub fn run(args: &ServeArgs) -> anyhow::Result<()> {
-    args.member.warn_if_deprecated();
     let runtime = runtime::Builder::new_current_thread().enable_all().build().context("cannot start the event loop")?;
     let result = runtime.block_on(serve(args));
     // An interrupted startup may still be running a blocking step. Each step is atomic, so it is safe not to wait for

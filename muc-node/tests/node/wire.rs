@@ -93,12 +93,12 @@ fn malformed_frames_yield_descriptive_errors() {
         |xml: &'static str| What::Stanza(proto::Stanza { content: Bytes::from_static(xml.as_bytes()), ..stanza() });
     let entry = |shard, owner: Option<&'static [u8]>| {
         let entry = proto::shards::Entry { shard, owner: owner.map(Bytes::from_static), epoch: 1 };
-        What::Shards(proto::Shards { entries: vec![entry], ..proto::Shards::default() })
+        What::Shards(proto::Shards { entries: vec![entry] })
     };
     let apply = proto::Change { what: Some(proto::change::What::Apply(Bytes::from_static(b"\xff"))) };
     for (what, expected) in [
         (None, "missing"),
-        (Some(What::Hello(proto::Hello::default())), "session-level frame"),
+        (Some(What::Hello(proto::Hello::default())), "not for the core"),
         (Some(What::Stanza(proto::Stanza { kind: 9, ..stanza() })), "kind 9"),
         (Some(What::Stanza(proto::Stanza { from: Some(String::new()), ..stanza() })), "not a valid JID"),
         (Some(What::Stanza(proto::Stanza { shard: 4096, ..stanza() })), "no shard 4096"),

@@ -65,7 +65,6 @@ export interface PeerSummary extends Traffic {
   peerings: number;
   joined: number;
   link?: { authentication?: string; bearer?: LinkBearer; today?: LinkUsage };
-  /** An earlier release reports the state `Unknown`. */
   site: PeerSite;
 }
 

@@ -236,7 +236,7 @@ pub struct RecoverArgs {
     #[arg(long, value_name = "SITE")]
     pub trust: Vec<String>,
     /// Name or room domain of a peer that has lost its store too, and may have all recovered messages of its rooms.
-    /// From a peer on 0.3.0, it also takes the messages that may predate a room's sharing. Can be repeated
+    /// Can be repeated
     #[arg(long, value_name = "SITE")]
     pub release: Vec<String>,
     /// Room domain of a lost hub that a hub with another name replaces

@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::{Context, bail, ensure};
 use futures::TryStreamExt;
 use tokio::signal::unix::{SignalKind, signal};
-use warren_admin::{ErrorKind, Outcome, Reply, Request, Service};
+use warren_admin::{Outcome, Reply, Request, Service};
 
 use crate::args::BackupArgs;
 use crate::call::{Call, INCOMPLETE};
@@ -33,11 +33,10 @@ pub async fn run(args: &BackupArgs, service: &dyn Service, console: &mut Console
 /// Tells the service that the backup is saved. The backup is valid even if this fails, as it may on a full store.
 async fn record(service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
     match service.call(Request::RecordBackup).try_collect::<Vec<_>>().await {
-        // Earlier releases do not track backups.
-        Err(error) if error.kind != ErrorKind::Unsupported => {
+        Ok(_) => Ok(()),
+        Err(error) => {
             console.note(format!("The backup is complete, but the service has not recorded its time: {error}"))
         }
-        _ => Ok(()),
     }
 }
 

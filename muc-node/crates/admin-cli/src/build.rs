@@ -34,7 +34,7 @@ pub fn commit() -> &'static str {
     COMMIT.get().copied().unwrap_or_default()
 }
 
-/// Formats a version with its commit, such as `0.2.0 (1a2b3c4d)`.
+/// Formats a version with its commit, such as `1.2.3 (1a2b3c4d)`.
 pub(crate) fn version_text(version: &str, commit: &str) -> String {
     if commit.is_empty() { version.to_owned() } else { format!("{version} ({commit})") }
 }

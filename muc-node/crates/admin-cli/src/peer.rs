@@ -13,7 +13,7 @@ use std::process::ExitCode;
 use anyhow::{Context, anyhow, bail, ensure};
 use data_encoding::BASE64URL_NOPAD;
 use jiff::Timestamp;
-use warren_admin::{CheckResult, DeclaredPeer, Error, ErrorKind, Request, Service, Site};
+use warren_admin::{CheckResult, DeclaredPeer, Request, Service, Site};
 use warren_crds::pairing::overlap;
 
 pub use self::args::{InviteArgs, JoinArgs, PeerArgs, PeerCommand};
@@ -46,16 +46,6 @@ pub trait Resources {
     /// Whether `host` was assigned to this site, so that it changes if the site is installed again.
     async fn is_address_temporary(&self, _host: &str) -> bool {
         false
-    }
-
-    /// Whether the definition of FederationPeer has the fields in `manifests` that release 0.2.0 lacks.
-    async fn knows_fields(&self, _manifests: &Manifests) -> bool {
-        true
-    }
-
-    /// Whether the definition of FederationPeer accepts the profile in `manifests`.
-    async fn knows_profile(&self, _manifests: &Manifests) -> bool {
-        true
     }
 
     /// The namespace for a site that is not installed yet. Empty if it is unknown.
@@ -135,21 +125,10 @@ async fn invite(
         profile: if args.profile == Profile::Auto { Profile::Normal } else { args.profile },
         auto: args.profile == Profile::Auto,
         user_rooms: !args.options.no_user_rooms,
-        remote_owners: site.retains_pairings && !args.options.no_remote_owners,
+        remote_owners: !args.options.no_remote_owners,
         standby: args.standby.clone(),
     };
-    let mut manifests = Manifests::for_hub(&site.namespace, args, &code);
-    let retained = manifests.retained(site.rebuild_id.as_deref());
-    if site.retains_pairings && resources.knows_fields(&retained).await {
-        manifests = retained.with_people(&code, &args.options);
-    } else {
-        ensure!(code.standby.is_empty(), standby::NEEDS_UPGRADE);
-        console.note(
-            "warning: deleting this FederationPeer will end the pairing, because a part of this site runs an earlier \
-             release. After the upgrade, add spec.auth.pairing.deletionPolicy: Retain",
-        )?;
-    }
-    let manifests = choose_profile(manifests, &code, &site, resources, console).await?;
+    let manifests = Manifests::for_hub(&site, args, &code);
     remind_to_save(&site, console)?;
     let instructions = format!(
         "{} may relay the users of {}. {}{}\n{}Run `peer join CODE` there before {}. The code works once; keep it secret.",
@@ -183,38 +162,24 @@ async fn join(
     code.ensure_valid_at(Timestamp::now())?;
     code.user_rooms &= !args.options.no_user_rooms;
     ensure!(code.standby.is_empty() || !args.no_standby, "this code makes the site a standby: omit --no-standby");
-    let remark = standby::join_remark(&code, !args.no_standby);
-    let mut trust = format!(
-        "This site trusts {} to relay the users of all other sites, and follows the rooms that it offers.\n{}",
-        code.hub,
-        user_rooms_remark(code.user_rooms)
-    );
     let site = describe(service, console).await;
+    let namespace = site.as_ref().map_or_else(|_| resources.default_namespace(), |site| site.namespace.clone());
+    let manifests = Manifests::for_site(&namespace, args, &code);
+    let trust = format!(
+        "This site trusts {} to relay the users of all other sites, and follows the rooms that it offers.\n{}{}{}",
+        code.hub,
+        user_rooms_remark(code.user_rooms),
+        manifests.people_remark(),
+        standby::join_remark(&code, !args.no_standby)
+    );
     if let (Err(error), Some(format)) = (&site, args.options.print) {
         // The output may be meant for a site that is not installed yet.
-        let mut manifests =
-            Manifests::for_site(&resources.default_namespace(), &args.name, &code).with_people(&code, &args.options);
-        if code.auto {
-            manifests = manifests.with_auto_profile();
-        }
-        trust += &manifests.people_remark();
-        print(&manifests.with_standby(&code, !args.no_standby), format, console)?;
-        return console.note(format_args!("Cannot check that this site is {}: {error:#}\n{trust}{remark}", code.site));
+        print(&manifests, format, console)?;
+        return console.note(format_args!("Cannot check that this site is {}: {error:#}\n{trust}", code.site));
     }
     let mut site = site?;
     ensure_invited(&site, &code, console)?;
-    let mut manifests = Manifests::for_site(&site.namespace, &args.name, &code);
     ensure!(site.obstacle.is_none(), "{}", site.obstacle.unwrap_or_default());
-    let extended = manifests.with_standby(&code, !args.no_standby);
-    if site.retains_pairings && resources.knows_fields(&extended).await {
-        manifests = extended.with_people(&code, &args.options);
-        trust += &manifests.people_remark();
-        trust += &remark;
-    } else if !args.no_standby {
-        ensure!(code.standby.is_empty(), standby::NEEDS_UPGRADE);
-        console.note(format_args!("warning: {}. Then add spec.acceptsStandby: true", standby::NEEDS_UPGRADE))?;
-    }
-    let manifests = choose_profile(manifests, &code, &site, resources, console).await?;
     if let Some(format) = args.options.print {
         print(&manifests, format, console)?;
         return console.note(format_args!("Nothing is applied yet. Keep the Secret out of version control.\n{trust}"));
@@ -240,30 +205,8 @@ async fn join(
     remind_to_save(&site, console)
 }
 
-/// Sets the profile `Auto` if the code asks for it, and all parts of the site know it.
-async fn choose_profile(
-    manifests: Manifests,
-    code: &Code,
-    site: &Site,
-    resources: &impl Resources,
-    console: &mut Console,
-) -> anyhow::Result<Manifests> {
-    if !code.auto {
-        return Ok(manifests);
-    }
-    let adaptive = manifests.with_auto_profile();
-    if site.adapts_links && resources.knows_profile(&adaptive).await {
-        return Ok(adaptive);
-    }
-    console.note(
-        "warning: the link gets the profile Normal, because a part of this site runs an earlier release. After the \
-         upgrade, set spec.profile: Auto",
-    )?;
-    Ok(manifests)
-}
-
 fn remind_to_save(site: &Site, console: &mut Console) -> anyhow::Result<()> {
-    if site.retains_pairings && !site.is_identity_saved {
+    if !site.is_identity_saved {
         console.note("Run `peer save-identity FILE`, so that this site stays paired if it loses its store.")?;
     }
     Ok(())
@@ -403,25 +346,13 @@ async fn revoke(
     if !is_confirmed {
         console.confirm(&format!("This ends the pairing with {domain}."))?;
     }
-    let call = Call::start(service, Request::RevokePeer { domain: domain.clone() });
-    let is_unsupported =
-        |error: &anyhow::Error| error.downcast_ref::<Error>().is_some_and(|error| error.kind == ErrorKind::Unsupported);
-    let is_recorded = match call.one(console, variant!(Outcome)).await {
-        Ok(_) => true,
-        // Under release 0.2.0, the deletion revokes.
-        Err(error) if paired.is_some() && is_unsupported(&error) => false,
-        Err(error) => return Err(error),
-    };
+    Call::start(service, Request::RevokePeer { domain: domain.clone() }).one(console, variant!(Outcome)).await?;
     if let Some(peer) = paired {
         match resources.delete(&site, &peer.name).await {
             Ok(deleted) => console.line(deleted)?,
-            Err(error) if is_recorded => console.note(format_args!("warning: {error:#}"))?,
-            Err(error) => return Err(error),
+            Err(error) => console.note(format_args!("warning: {error:#}"))?,
         }
     }
     console.line(format_args!("The pairing with {domain} has ended. That site keeps the messages that it has."))?;
-    if site.retains_pairings {
-        console.line("If Git has its FederationPeer, delete it there, or commit spec.auth.pairing.revoked: true.")?;
-    }
-    Ok(())
+    console.line("If Git has its FederationPeer, delete it there, or commit spec.auth.pairing.revoked: true.")
 }

@@ -28,9 +28,6 @@ pub async fn run(args: &RecoverArgs, service: &dyn Service, console: &mut Consol
             former_hub: args.former_hub.clone(),
         }
     };
-    if !args.release.is_empty() {
-        require_release_support(service, console).await?;
-    }
     if !args.wait {
         return change::apply(request, args.output, service, console).await;
     }
@@ -52,16 +49,6 @@ pub async fn run(args: &RecoverArgs, service: &dyn Service, console: &mut Consol
         }
     }
     ensure!(recovery.state == RecoveryState::Complete, "the recovery is incomplete: `status` shows the remedy");
-    Ok(())
-}
-
-/// Releases before 0.4.0 ignore that field of the request.
-async fn require_release_support(service: &dyn Service, console: &mut Console) -> anyhow::Result<()> {
-    let status = Call::start(service, Request::Status).one(console, variant!(Status)).await?;
-    for node in status.nodes {
-        let is_older = ["0.1.", "0.2.", "0.3."].iter().any(|prefix| node.version.starts_with(prefix));
-        ensure!(!is_older, "the node {} runs {}, which ignores --release: upgrade it first", node.name, node.version);
-    }
     Ok(())
 }
 

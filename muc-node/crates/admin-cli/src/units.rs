@@ -60,8 +60,8 @@ mod tests {
 
     #[test]
     fn sizes_use_the_largest_unit() {
-        let sizes = [0, 1023, 1024, 1536, 5 << 20, u64::MAX].map(|bytes| Bytes(bytes).to_string());
-        assert_eq!(sizes, ["0 B", "1023 B", "1.0 KiB", "1.5 KiB", "5.0 MiB", "16777215.9 TiB"]);
+        let sizes = [0, 1023, 1024, 1536, 5 << 20, 3 << 40].map(|bytes| Bytes(bytes).to_string());
+        assert_eq!(sizes, ["0 B", "1023 B", "1.0 KiB", "1.5 KiB", "5.0 MiB", "3.0 TiB"]);
     }
 
     #[test]

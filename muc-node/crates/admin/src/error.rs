@@ -30,7 +30,7 @@ pub enum ErrorKind {
     Forbidden,
     /// A node or the store cannot be reached. The call may have taken effect, and can be retried.
     Unavailable,
-    /// The program that received the call is of an older release, or the store does not support the request.
+    /// The node has another protocol number, or it or its store does not support the request.
     Unsupported,
     /// Any other failure.
     #[serde(other)]

@@ -3,8 +3,8 @@
 //! A call is one [`Request`], answered by a stream of [`Reply`] values. Nodes, the operator and the clients of both all
 //! implement [`Service`], so the commands and the dashboard work the same over every transport.
 //!
-//! The JSON form of these types is a public interface: it travels between programs of different releases, and
-//! `--output json` prints it. Add fields with a default, and never rename or remove one.
+//! The JSON form of these types is a public interface, because `--output json` prints it. Add fields with a default, and
+//! never rename or remove one. A new kind of reply raises the nodes' protocol number.
 
 mod accounts;
 mod error;
@@ -14,10 +14,11 @@ mod pairing;
 mod recovery;
 mod reply;
 mod request;
-mod size;
 mod status;
 
 use futures::stream::BoxStream;
+
+pub use bytesize::ByteSize;
 
 pub use self::accounts::{Account, AccountLink, AccountRequest, AppPassword, GuestLink, Secret, Urgency, Webhook};
 pub use self::error::{Error, ErrorKind};
@@ -28,7 +29,6 @@ pub use self::reply::{
     Ban, Delivery, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteDelivery, SiteErasure,
 };
 pub use self::request::{Access, Request};
-pub use self::size::ByteSize;
 pub use self::status::{
     Archives, Certificate, Connection, Direction, Encoding, FileStatus, NodeStatus, PeerFileStatus, PeerLink, PeerSite,
     PeerSummary, Peering, PeeringState, Problem, ReportedProblem, Severity, SiteReport, SiteState, Status, StoreStatus,

@@ -22,10 +22,6 @@ pub struct Site {
     pub peers: Vec<DeclaredPeer>,
     /// The localparts of the declared rooms that need `federation.jidExposure` before a peer may join them.
     pub rooms_without_jid_exposure: Vec<String>,
-    /// Whether every node keeps pairings apart from their FederationPeers. False for release 0.2.0.
-    pub retains_pairings: bool,
-    /// Whether every node knows the profile `Auto`. False for release 0.3.0.
-    pub adapts_links: bool,
     /// The value that an invitation needs in `spec.auth.pairing.rebuildId`.
     pub rebuild_id: Option<String>,
     /// Whether the identity was saved with the current key.
@@ -63,7 +59,7 @@ pub enum StandbyPart {
     Primary,
     /// A site of that hub.
     Ship,
-    /// A value of a later release.
+    /// A value that this build does not know.
     #[serde(other)]
     Unknown,
 }
@@ -106,7 +102,7 @@ pub enum Authentication {
     PinnedKey,
     /// The site key that pairing has bound.
     Paired,
-    /// A value of a later release.
+    /// A value that this build does not know.
     #[serde(other)]
     Unknown,
 }

@@ -43,7 +43,7 @@ pub enum RecoveryState {
     Complete,
     /// The recovery has ended, and something may be missing.
     Incomplete,
-    /// A value of a later release.
+    /// A value that this build does not know.
     #[default]
     #[serde(other)]
     Unknown,
@@ -88,7 +88,7 @@ pub enum SourceState {
     Done,
     /// The peer's software does not support recovery.
     Unable,
-    /// A value of a later release.
+    /// A value that this build does not know.
     #[default]
     #[serde(other)]
     Unknown,

@@ -105,7 +105,7 @@ pub enum RoomOrigin {
     Undeclared,
     /// Another site has offered the room, and controls its settings.
     Copy,
-    /// A value of a later release.
+    /// A value that this build does not know.
     #[serde(other)]
     Unknown,
 }

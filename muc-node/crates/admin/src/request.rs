@@ -85,7 +85,7 @@ pub enum Request {
         /// Keeps the call open and yields new entries as they are committed.
         follow: bool,
     },
-    /// Like `Log`, for the messages that match a text. As a field of `Log`, earlier releases would ignore the text.
+    /// Like `Log`, for the messages that match a text.
     Search {
         /// The room's address.
         room: BareJid,

@@ -374,7 +374,7 @@ pub enum SiteState {
     Idle,
     /// The peer has not been contacted since the nodes started.
     Untested,
-    /// The node is starting, or runs another release.
+    /// The node is starting, or has sent a value that this build does not know.
     #[default]
     #[serde(other)]
     Unknown,
@@ -471,7 +471,7 @@ pub enum Encoding {
     Xml,
     /// The compact link between two Warren sites.
     Compact,
-    /// A value of a later release.
+    /// A value that this build does not know.
     #[serde(other)]
     Unknown,
 }
@@ -547,7 +547,7 @@ pub enum PeeringState {
     Unreachable,
     /// One of the two sites refused the join.
     Rejected,
-    /// A value of a later release.
+    /// A value that this build does not know.
     #[serde(other)]
     Unknown,
 }

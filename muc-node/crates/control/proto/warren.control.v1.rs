@@ -124,7 +124,7 @@ pub struct RemoveRequest {
     pub name: ::core::option::Option<Name>,
     #[prost(string, tag = "2")]
     pub uid: ::prost::alloc::string::String,
-    /// Keeps the room, regardless of its deletion policy. Nodes of release 0.2.0 and earlier ignore this.
+    /// Keeps the room, regardless of its deletion policy.
     #[prost(bool, tag = "3")]
     pub retain_room: bool,
 }
@@ -213,7 +213,7 @@ pub struct ObjectReport {
     /// The object's shard, from 0 to 4095.
     #[prost(uint32, tag = "7")]
     pub shard: u32,
-    /// Rooms only. Absent while the room is not loaded, and in reports of older nodes.
+    /// Rooms only. Absent while the room is not loaded.
     #[prost(message, optional, tag = "9")]
     pub undeclared_owners: ::core::option::Option<UndeclaredOwners>,
     /// Rooms only: the service no longer allows the room's namespace to declare the applied version.
@@ -238,8 +238,7 @@ pub struct Peering {
     pub direction: i32,
     #[prost(enumeration = "peering::State", tag = "3")]
     pub state: i32,
-    /// The human-readable cause of the state, which may quote the peer. Empty for a healthy peering, and in reports of
-    /// older nodes.
+    /// The human-readable cause of the state, which may quote the peer. Empty for a healthy peering.
     #[prost(string, tag = "4")]
     pub reason: ::prost::alloc::string::String,
 }

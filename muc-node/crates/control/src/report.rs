@@ -94,7 +94,7 @@ pub struct ObjectReport {
     /// The shard that the object belongs to. Shards divide the objects among the nodes, and each node reports on the
     /// shards that it owns.
     pub shard: Shard,
-    /// Rooms only. `None` means unknown: the room is not loaded, or the node is of an older release.
+    /// Rooms only. `None` while the room is not loaded.
     pub undeclared_owners: Option<UndeclaredOwners>,
     /// Rooms only: the service no longer allows the room's namespace to declare the applied version.
     pub exceeds_permission: bool,
@@ -119,7 +119,6 @@ pub struct PeeringReport {
     pub direction: Direction,
     /// The state of the peering.
     pub state: PeeringStatus,
-    /// The cause of that state, which may quote the peer. It is empty if the peering works or is not needed, and if the
-    /// node is of an older release.
+    /// The cause of that state, which may quote the peer. It is empty if the peering works or is not needed.
     pub reason: String,
 }

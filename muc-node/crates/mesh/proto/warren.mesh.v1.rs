@@ -3,7 +3,7 @@
 pub struct Frame {
     #[prost(
         oneof = "frame::What",
-        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 14, 15"
+        tags = "1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 14, 15, 16, 17, 18, 19, 20"
     )]
     pub what: ::core::option::Option<frame::What>,
 }
@@ -43,17 +43,25 @@ pub mod frame {
         #[prost(message, tag = "14")]
         Service(super::Stanza),
         /// A sequence of encoded frames, each prefixed with its length as a varint. None of them is a Hello or another
-        /// batch. Sent only to a node whose Hello sets `batches`.
+        /// batch.
         #[prost(bytes, tag = "15")]
         Batch(::prost::bytes::Bytes),
+        #[prost(message, tag = "16")]
+        Deferred(super::Deferred),
+        #[prost(message, tag = "17")]
+        Sizes(super::RoomSizes),
+        #[prost(message, tag = "18")]
+        Latencies(super::Latencies),
+        #[prost(message, tag = "19")]
+        Gateway(super::Gateway),
+        #[prost(message, tag = "20")]
+        PeerLink(super::PeerLink),
     }
 }
-/// The first frame in each direction, which identifies the sender. The receiver rejects the session if `site` or `to`
-/// does not match its own.
+/// The first frame in each direction, which identifies the sender. The receiver rejects the session if `protocol`, `site`
+/// or `to` does not match its own.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Hello {
-    #[prost(uint32, tag = "1")]
-    pub version: u32,
     /// The id of this run of the sender's process, 16 bytes.
     #[prost(bytes = "bytes", tag = "2")]
     pub incarnation: ::prost::bytes::Bytes,
@@ -66,12 +74,9 @@ pub struct Hello {
     /// The incarnation of the intended recipient, 16 bytes.
     #[prost(bytes = "bytes", tag = "5")]
     pub to: ::prost::bytes::Bytes,
-    /// Whether the sender accepts the `batch` frame, which packs several frames into one.
-    #[prost(bool, tag = "6")]
-    pub batches: bool,
-    /// Whether the sender can take over a room in which messages have overtaken a backlog.
-    #[prost(bool, tag = "7")]
-    pub overtaking: bool,
+    /// The sender's `NODE_PROTOCOL`.
+    #[prost(uint32, tag = "8")]
+    pub protocol: u32,
 }
 /// A stanza for a room, forwarded by the node that received it (the source) to the owner of the room's shard.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -158,29 +163,18 @@ pub struct Handled {
     /// A complete stanza to return to the original sender. Set only if `n` lists a single stanza.
     #[prost(bytes = "bytes", optional, tag = "2")]
     pub answer: ::core::option::Option<::prost::bytes::Bytes>,
-    /// Stanzas that are postponed, and not handled yet. A message with this field has no `n`, so that a node of an earlier
-    /// release ignores it.
-    #[prost(uint64, repeated, tag = "3")]
-    pub deferred: ::prost::alloc::vec::Vec<u64>,
+}
+/// Tells the node that forwarded these stanzas that they are postponed, and not handled yet.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Deferred {
+    #[prost(uint64, repeated, tag = "1")]
+    pub n: ::prost::alloc::vec::Vec<u64>,
 }
 /// Updates to the shard ownership table.
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct Shards {
     #[prost(message, repeated, tag = "1")]
     pub entries: ::prost::alloc::vec::Vec<shards::Entry>,
-    /// A message that carries `sizes` has no `entries`. This is a field rather than a new frame kind, so that a node of
-    /// the previous version ignores it instead of ending the session.
-    #[prost(message, optional, tag = "2")]
-    pub sizes: ::core::option::Option<RoomSizes>,
-    /// Like `sizes`, this field is sent alone.
-    #[prost(message, optional, tag = "3")]
-    pub latencies: ::core::option::Option<Latencies>,
-    /// Like `sizes`, this field is sent alone.
-    #[prost(message, optional, tag = "4")]
-    pub gateway: ::core::option::Option<Gateway>,
-    /// Like `sizes`, this field is sent alone.
-    #[prost(message, optional, tag = "5")]
-    pub peer_link: ::core::option::Option<PeerLink>,
 }
 /// Nested message and enum types in `Shards`.
 pub mod shards {
@@ -402,7 +396,7 @@ pub mod peer_link {
         Ordered = 0,
         Live = 1,
         Urgent = 2,
-        /// Waits for the chat of all nodes, and is answered with `file_written`. An earlier release treats it as ordered.
+        /// Waits for the chat of all nodes, and is answered with `file_written`.
         File = -1,
     }
     impl Priority {

@@ -62,8 +62,7 @@ impl Node {
                 people::handle_view(self, &view, now);
             }
             Input::View(view) => ownership::handle_view(self, &view, now),
-            Input::Connected(node) => ownership::handle_connected(self, node, ownership::Release::Current, now),
-            Input::ConnectedToOlder(node) => ownership::handle_connected(self, node, ownership::Release::Older, now),
+            Input::Connected(node) => ownership::handle_connected(self, node, now),
             Input::Disconnected(node) => ownership::handle_disconnected(self, node, now),
             Input::Frame(from, frame) => self.handle_frame(from, frame, now),
             Input::ConnectionRefused(node) => self.cluster.report_not_listening(node, &mut self.requests),

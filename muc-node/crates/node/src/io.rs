@@ -147,8 +147,6 @@ pub enum Input {
     View(Arc<ClusterView>),
     /// A connection to the given node of the cluster was established.
     Connected(Incarnation),
-    /// Like [`Input::Connected`], for a node whose release predates the overtaking of backlogs.
-    ConnectedToOlder(Incarnation),
     /// The connection to the given node was lost, along with any frames in flight.
     Disconnected(Incarnation),
     /// A frame arrived from the given node.

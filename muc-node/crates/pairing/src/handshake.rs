@@ -166,7 +166,10 @@ impl Handshake {
         record.mark = self.mark();
         let has_twin = record.meet(response.rebuild);
         let statement = record.statement.clone();
-        Ok(Admitted { session: Session::with_site(trust, &statement, &self.keys[0], response.digest), has_twin })
+        Ok(Admitted {
+            session: Session::with_site(trust, &statement, &self.keys[0], response.digest.unwrap_or_default()),
+            has_twin,
+        })
     }
 
     /// Step 5, on the site, after the hub has accepted it.

@@ -32,7 +32,7 @@ pub struct Pair {
     /// The proof for the key in that statement, unless it is the current one.
     #[prost(message, optional, tag = "5")]
     pub(crate) stated: Option<KeyProof>,
-    /// The digest of the statements that the sender keeps. Release 0.2.0 omits it.
+    /// The digest of the statements that the sender keeps.
     #[prost(fixed64, optional, tag = "6")]
     pub(crate) digest: Option<u64>,
     /// Tells the site's store from others with the same identity.
@@ -41,10 +41,10 @@ pub struct Pair {
     /// Whether the site has met another hub with this identity since it last met this one.
     #[prost(bool, tag = "8")]
     pub has_met_twin: bool,
-    /// The mark of the site's last handshake in the hub's store, or 0. Release 0.2.0 omits it.
+    /// The mark of the site's last handshake in the hub's store, or 0.
     #[prost(fixed32, optional, tag = "9")]
     pub(crate) mark: Option<u32>,
-    /// The proofs for the site's keys between the current and the trusted one, newest first. Release 0.2.0 omits them.
+    /// The proofs for the site's keys between the current and the trusted one, newest first.
     #[prost(message, repeated, tag = "10")]
     pub(crate) skipped: Vec<KeyProof>,
 }

@@ -126,7 +126,7 @@ enum Role {
 
 #[derive(Debug, Default)]
 struct Hub {
-    /// The fingerprints that the site has or was sent. `None` until its inventory arrives, and for release 0.2.0.
+    /// The fingerprints that the site has or was sent. `None` until its inventory arrives.
     held: Option<BTreeSet<u64>>,
     request: Option<Statements>,
     /// The number of requested statements that have not arrived.
@@ -185,15 +185,16 @@ impl Session {
         Self { keys, role: Role::Site(Site::default()) }
     }
 
-    pub(crate) fn with_site(trust: &Trust, site: &Statement, own: &Secret, reported: Option<u64>) -> Self {
+    pub(crate) fn with_site(trust: &Trust, site: &Statement, own: &Secret, reported: u64) -> Self {
         let all: BTreeSet<_> =
             statements_for(known(trust).iter(), site).into_iter().map(Statement::fingerprint).collect();
         let mut hub = Hub::default();
-        match reported {
-            None => {}
-            Some(0) => hub.held = Some(BTreeSet::new()),
-            Some(reported) if reported == digest(all.iter().copied()) => hub.held = Some(all),
-            Some(_) => hub.request = Some(Statements { wants_inventory: true, ..Statements::default() }),
+        if reported == 0 {
+            hub.held = Some(BTreeSet::new());
+        } else if reported == digest(all.iter().copied()) {
+            hub.held = Some(all);
+        } else {
+            hub.request = Some(Statements { wants_inventory: true, ..Statements::default() });
         }
         let peer = site.pin().unwrap_or_default();
         let issuer = Issuer::of_ships(trust);

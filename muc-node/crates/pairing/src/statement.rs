@@ -13,7 +13,7 @@ const MAX_HISTORY_ENTRIES: usize = 52;
 pub(crate) const MAX_REPLACED_KEYS: usize = 4;
 /// The start of a key's hash that identifies it once it is replaced.
 const KEY_ID_BYTES: usize = 16;
-/// Leaves room for the fields of later releases, within the size of a frame before authentication.
+/// Leaves room for further fields, within the size of a frame before authentication.
 const MAX_STATEMENT_BYTES: usize = 1024;
 
 /// Identifies a pairing without revealing the site to the other sites.

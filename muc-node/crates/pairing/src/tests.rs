@@ -30,17 +30,23 @@ fn rebuilt(original: &Trust) -> Trust {
     trust
 }
 
-/// Connects with a response that `edit` has seen, and returns the bytes of the statements that follow.
-fn connect_with(hub: &mut Trust, ship: &mut Trust, edit: impl FnOnce(&mut Pair)) -> Result<usize, Refusal> {
+/// Returns the sessions of the hub and the ship.
+fn shake_hands(hub: &mut Trust, ship: &mut Trust, edit: impl FnOnce(&mut Pair)) -> Result<[Session; 2], Refusal> {
     let role = PairingRole::Hub { key: site(HUB, 1).pin().into(), code_seed: code_seed("code") };
     let binding = key::hash(&ship.ledger.encode_to_vec());
     let dialler = Handshake::new(ship, HUB, &Pairing { role, ..invitation() }, binding);
     let acceptor = Handshake::new(hub, SHIP, &invitation(), binding);
     let challenge = acceptor.challenge(hub, &dialler.request(ship));
-    let (mut response, mut aboard) = dialler.respond(ship, &challenge, NOW)?;
+    let (mut response, aboard) = dialler.respond(ship, &challenge, NOW)?;
     edit(&mut response);
-    let mut ashore = acceptor.admit(hub, &response, false, NOW)?.session;
+    let ashore = acceptor.admit(hub, &response, false, NOW)?.session;
     dialler.complete(ship);
+    Ok([ashore, aboard])
+}
+
+/// Connects with a response that `edit` has seen, and returns the bytes of the statements that follow.
+fn connect_with(hub: &mut Trust, ship: &mut Trust, edit: impl FnOnce(&mut Pair)) -> Result<usize, Refusal> {
+    let [mut ashore, mut aboard] = shake_hands(hub, ship, edit)?;
     let mut bytes = 0;
     while let Some(frame) = ashore.poll(hub) {
         bytes += frame.encoded_len();
@@ -69,7 +75,6 @@ fn paired() -> [Trust; 2] {
 #[test]
 fn pairing_costs_one_statement_and_reconnecting_only_a_digest() {
     let [mut hub, mut ship] = [site(HUB, 1), site(SHIP, 2)];
-    assert_eq!(connect_with(&mut hub, &mut ship, |response| response.digest = None), Ok(0), "release 0.2.0");
     assert_eq!(connect(&mut hub, &mut ship), Ok(133));
     assert_eq!(connect_with(&mut hub, &mut ship, |response| assert_eq!(response.encoded_len(), 102 + 9)), Ok(0));
 }
@@ -161,7 +166,8 @@ fn standby_outlasts_a_rotation_of_the_hub_and_briefly_its_own_object() {
     hub.declare_standby(&peers, NOW);
     connect(&mut hub, &mut ship).unwrap();
     hub.rotate(Secret([7; 32]));
-    assert_eq!(connect_with(&mut hub, &mut ship, |response| response.digest = None), Ok(0));
+    // The connection ends before the first statement of the new key.
+    shake_hands(&mut hub, &mut ship, |_| {}).unwrap();
     assert_eq!(&*ship.standby_of(HUB, &invitation()).unwrap().endpoints[0].host, "2001:db8::1");
     for (seconds, is_named) in [(0, true), (119, true), (120, false)] {
         hub.declare_standby(&[], UnixMs(NOW.0 + seconds * 1000));
@@ -186,7 +192,7 @@ fn deleted_object_ends_only_a_pairing_that_is_not_retained() {
 
         let mut upgraded = site(HUB, 1);
         upgraded.observe(&declared(None), NOW);
-        assert_eq!(upgraded.standing(SHIP, &pairing, NOW), Standing::Revoked, "revoked under release 0.2.0");
+        assert_eq!(upgraded.standing(SHIP, &pairing, NOW), Standing::Revoked, "a used code without its key");
     }
 }
 

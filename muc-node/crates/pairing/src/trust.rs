@@ -166,9 +166,9 @@ pub struct Declared {
     pub domain: String,
     pub pairing: Pairing,
     pub standby: Option<StandbyRole>,
-    /// The copy of [`Trust::key_of`] that is stored with the object, and disappears with it. Release 0.2.0 uses only this.
+    /// The copy of [`Trust::key_of`] that is stored with the object, and so disappears when it is deleted.
     pub object_key: Option<String>,
-    /// Whether any object has had a key for this code.
+    /// Whether the store lists the code as redeemed, although the ledger may have no record of it.
     pub is_code_used: bool,
 }
 
@@ -247,8 +247,8 @@ impl Trust {
         is_known
     }
 
-    /// Applies the changes to the objects' keys since the last transaction: a deletion, or a handshake on a node of
-    /// release 0.2.0. The caller must then bring [`Declared::object_key`] up to date.
+    /// Applies the changes to the objects' keys since the last transaction: a deletion, or a key that the ledger
+    /// lacks. The caller must then bring [`Declared::object_key`] up to date.
     pub fn observe(&mut self, peers: &[Declared], now: UnixMs) {
         let mut intact = BTreeSet::new();
         for peer in peers {

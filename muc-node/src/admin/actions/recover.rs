@@ -39,7 +39,6 @@ pub(super) async fn end(context: &Arc<Context>) -> Result<Outcome, Error> {
 }
 
 async fn on_leader(context: &Arc<Context>, call: NodeCall<Impact>) -> Result<Impact, Error> {
-    context.check_recovery_support().await?;
     let service =
         BareJid::new(context.domain()?).map_err(|error| Error::new(ErrorKind::Internal, error.to_string()))?;
     on_owner(context, &service, call).await

@@ -57,15 +57,11 @@ async fn change_bans(context: &Arc<Context>, change: NodeCall<Impact>) -> Result
     let mut total = here(context, change).await?;
     let (enforced, failures) = on_all(context, calls::reload_bans()).await;
     total.merge(enforced);
-    total.notes.extend(failures.into_iter().map(|(node, error)| match error.kind {
-        ErrorKind::Unsupported => format!(
-            "Warning: the node {node} runs an earlier release. Its rooms enforce no service-wide ban until it is \
-             upgraded."
-        ),
-        _ => format!(
+    total.notes.extend(failures.into_iter().map(|(node, error)| {
+        format!(
             "Warning: the node {node} has not confirmed the change ({error}). It applies the change within seconds of \
              reaching the store."
-        ),
+        )
     }));
     Ok(total)
 }

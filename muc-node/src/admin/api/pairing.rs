@@ -1,87 +1,25 @@
 //! The calls that describe the site for `peer invite` and `peer join`, and that manage its keys and pairings.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use warren_admin::{DeclaredPeer, Error, ErrorKind, Outcome, Reply, Site};
 use warren_model::{Address, BodySummary, Pairing, Secret, Transport, Vouch};
 use warren_node::Node;
 use warren_pairing::{Identity, IdentityError, Standing, Trust};
 
-use super::{Context, Sink, Task};
+use super::{Context, Sink};
 use crate::admin::status::standby;
 use crate::link::s2s::pairing::stored;
 use crate::{clock, entropy};
 
-const NODE_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long `peer revoke` waits for the standby. The link notices the revocation within 2 s.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(8);
 const CONFIRMATION_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A task without any work. A node of an earlier release refuses it as unknown.
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct SupportsPairing {}
-
-impl Task for SupportsPairing {
-    const NAME: &'static str = "supportsPairing";
-    type Output = ();
-
-    fn run(self, _: &Arc<Context>) -> impl Future<Output = Result<(), Error>> {
-        std::future::ready(Ok(()))
-    }
-}
-
-/// Like [`SupportsPairing`], but release 0.2.0 refuses it too.
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct RetainsPairings {}
-
-impl Task for RetainsPairings {
-    const NAME: &'static str = "retainsPairings";
-    type Output = ();
-
-    fn run(self, _: &Arc<Context>) -> impl Future<Output = Result<(), Error>> {
-        std::future::ready(Ok(()))
-    }
-}
-
-/// Like [`SupportsPairing`], but release 0.3.0 refuses it too.
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) struct AdaptsLinks {}
-
-impl Task for AdaptsLinks {
-    const NAME: &'static str = "adaptsLinks";
-    type Output = ();
-
-    fn run(self, _: &Arc<Context>) -> impl Future<Output = Result<(), Error>> {
-        std::future::ready(Ok(()))
-    }
-}
-
-impl Context {
-    /// Fails if a node runs a release whose rooms would ignore a recovery.
-    pub async fn check_recovery_support(self: &Arc<Self>) -> Result<(), Error> {
-        for (node, result) in self.on_all(RetainsPairings {}, NODE_TIMEOUT).await {
-            if result.is_err_and(|error| error.kind == ErrorKind::Unsupported) {
-                let message = format!("the node {node} runs a release without recovery: finish the upgrade first");
-                return Err(Error::new(ErrorKind::Unsupported, message));
-            }
-        }
-        Ok(())
-    }
-}
-
-pub(super) async fn site(context: &Arc<Context>, out: &Sink) -> Result<(), Error> {
+pub(super) async fn site(context: &Context, out: &Sink) -> Result<(), Error> {
     let mut site = context.on_loop(|driver| describe(driver.node())).await?;
     site.manifests = context.manifests().map(|path| path.display().to_string());
-    let nodes = context.on_all(SupportsPairing {}, NODE_TIMEOUT).await;
-    if let Some(error) = nodes.into_iter().find_map(|(_, result)| result.err()) {
-        site.obstacle.get_or_insert(format!("every node must support pairing, but {error}"));
-    }
     if site.obstacle.is_none() {
-        let nodes = context.on_all(RetainsPairings {}, NODE_TIMEOUT).await;
-        site.retains_pairings = nodes.iter().all(|(_, result)| result.is_ok());
-        site.adapts_links = context.on_all(AdaptsLinks {}, NODE_TIMEOUT).await.iter().all(|(_, result)| result.is_ok());
         let trust = update(context, |trust| trust.clone()).await?;
         site.key = trust.pin();
         site.rebuild_id = trust.rebuild_id();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 use warren_admin::{
-    Encoding, Error, ErrorKind, NodeStatus, PeerLink, PeerSummary, Peering, Problem, Reply, Severity, SiteState, Status,
+    Encoding, Error, NodeStatus, PeerLink, PeerSummary, Peering, Problem, Reply, Severity, SiteState, Status,
 };
 
 use super::task::partition;
@@ -167,26 +167,13 @@ fn merge_problem(total: &mut Problem, other: Problem) {
 
 /// Builds a placeholder status for a node that did not report. It lists the failure as a problem.
 fn missing_report(node: String, error: Error) -> Status {
-    let (reason, severity, message, remedy) = match error.kind {
-        ErrorKind::Unsupported => (
-            "NodeOutdated",
-            Severity::Warning,
-            "the node runs an earlier release, so its rooms and problems are missing from this status".to_owned(),
-            "Finish the rolling upgrade.",
-        ),
-        _ => (
-            "NodeUnresponsive",
-            Severity::Error,
-            error.message,
-            "Check the node's process and machine, and the network between the nodes. If the node has died, the other \
-             nodes take over its rooms when its lease (--ttl) expires.",
-        ),
-    };
+    let remedy = "Check the node's process and machine, and the network between the nodes. If the node has died, the \
+                  other nodes take over its rooms when its lease (--ttl) expires.";
     let problem = Problem {
-        reason: reason.to_owned(),
-        severity,
+        reason: "NodeUnresponsive".to_owned(),
+        severity: Severity::Error,
         subject: node.clone(),
-        message,
+        message: error.message,
         remedy: remedy.to_owned(),
         since: None,
         nodes: Vec::new(),
@@ -201,7 +188,7 @@ fn missing_report(node: String, error: Error) -> Status {
 #[cfg(test)]
 mod tests {
     use jiff::Timestamp;
-    use warren_admin::PeeringState;
+    use warren_admin::{ErrorKind, PeeringState};
 
     use super::*;
 
@@ -255,7 +242,7 @@ mod tests {
     fn nodes_that_do_not_report_are_problems() {
         let failure = |node: &str, kind| (node.to_owned(), Err(Error::new(kind, "cause")));
         let merged = merge(vec![
-            failure("a", ErrorKind::Unsupported),
+            failure("a", ErrorKind::Internal),
             report("b", Severity::Warning, 0, PeeringState::Joined),
             failure("c", ErrorKind::Unavailable),
         ]);
@@ -265,7 +252,7 @@ mod tests {
         let problems: Vec<_> = merged.problems.iter().map(|problem| (&*problem.reason, problem.severity)).collect();
         let expected = [
             ("NodeUnresponsive", Severity::Error),
-            ("NodeOutdated", Severity::Warning),
+            ("NodeUnresponsive", Severity::Error),
             ("PeerUnreachable", Severity::Warning),
         ];
         assert_eq!(problems, expected);

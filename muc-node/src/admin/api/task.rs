@@ -14,9 +14,7 @@ use warren_admin::{Error, ErrorKind};
 use warren_model::Shard;
 
 use super::Context;
-use super::conversations::SupportsConversations;
 use super::members::Member;
-use super::pairing::{AdaptsLinks, RetainsPairings, SupportsPairing};
 use super::peer_check::Probe;
 use super::reads::LoadedRooms;
 use super::status::{LocalPeerings, LocalStatus};
@@ -27,8 +25,7 @@ use crate::admin::actions::Execute;
 const RETRY_WINDOW: Duration = Duration::from_secs(30);
 const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Work for one node. A task and its output travel as JSON between nodes of different releases, so add fields with a
-/// default, and never rename or remove one. List each kind of task in `run_task`.
+/// Work for one node. A task and its output travel as JSON. List each kind of task in `run_task`.
 pub(crate) trait Task: Serialize + DeserializeOwned + Clone + Send + Sync + 'static {
     /// Identifies the kind of task on the wire.
     const NAME: &'static str;
@@ -44,15 +41,8 @@ async fn run_task(context: &Arc<Context>, name: &str, input: &[u8]) -> Result<Ve
         LocalPeerings::NAME => run_encoded::<LocalPeerings>(context, input).await,
         Execute::NAME => run_encoded::<Execute>(context, input).await,
         LoadedRooms::NAME => run_encoded::<LoadedRooms>(context, input).await,
-        SupportsConversations::NAME => run_encoded::<SupportsConversations>(context, input).await,
-        SupportsPairing::NAME => run_encoded::<SupportsPairing>(context, input).await,
-        AdaptsLinks::NAME => run_encoded::<AdaptsLinks>(context, input).await,
-        RetainsPairings::NAME => run_encoded::<RetainsPairings>(context, input).await,
         Probe::NAME => run_encoded::<Probe>(context, input).await,
-        _ => Err(Error::new(
-            ErrorKind::Unsupported,
-            format!("the node {} does not know the task {name}: finish the rolling upgrade", context.name()),
-        )),
+        _ => Err(Error::new(ErrorKind::Internal, format!("the node {} does not know the task {name}", context.name()))),
     }
 }
 
@@ -65,10 +55,8 @@ fn encode(value: &impl Serialize) -> Result<Vec<u8>, Error> {
 }
 
 fn decode<T: DeserializeOwned>(json: &[u8]) -> Result<T, Error> {
-    serde_json::from_slice(json).map_err(|error| {
-        let message = format!("cannot decode a message from another node ({error}): finish the rolling upgrade");
-        Error::new(ErrorKind::Unsupported, message)
-    })
+    serde_json::from_slice(json)
+        .map_err(|error| Error::new(ErrorKind::Internal, format!("cannot decode a message from another node: {error}")))
 }
 
 /// Runs the tasks that arrive on the mesh listener. A task runs to its end even if its sender disconnects.

@@ -5,8 +5,7 @@ use warren_model::PeerConfig;
 
 use super::problems::{Finding, Reason};
 
-pub(crate) const PROFILE_REMEDY: &str =
-    "Set spec.profile: Auto in the FederationPeer on both sites, once both run release 0.4.0 or later.";
+pub(crate) const PROFILE_REMEDY: &str = "Set spec.profile: Auto in the FederationPeer on both sites.";
 const BUDGET_REMEDY: &str = "Chat continues, and the files follow after midnight UTC. To send them now, raise \
                              spec.dailyBudgetBytes in the FederationPeer of the site that sets it.";
 const BLOCKED_REMEDY: &str = "The link failed or slowed down during a transfer. On a slow bearer, that transfer's data blocks \

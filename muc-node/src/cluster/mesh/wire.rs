@@ -52,35 +52,24 @@ pub fn encode(frame: &Frame) -> proto::Frame {
         Frame::Stanza { n, shard, epoch, stanza } => {
             What::Stanza(proto::Stanza { n: *n, shard: shard.0, epoch: epoch.0, ..stanza_message(stanza) })
         }
-        Frame::Handled(n, answer) => {
-            What::Handled(proto::Handled { n: n.clone(), answer: answer.clone(), deferred: Vec::new() })
-        }
-        Frame::Deferred(n) => What::Handled(proto::Handled { deferred: n.clone(), ..proto::Handled::default() }),
-        Frame::Shards(entries) => {
-            let entries = entries.iter().map(entry_message).collect();
-            What::Shards(proto::Shards { entries, ..proto::Shards::default() })
-        }
+        Frame::Handled(n, answer) => What::Handled(proto::Handled { n: n.clone(), answer: answer.clone() }),
+        Frame::Deferred(n) => What::Deferred(proto::Deferred { n: n.clone() }),
+        Frame::Shards(entries) => What::Shards(proto::Shards { entries: entries.iter().map(entry_message).collect() }),
         Frame::Sizes(sizes) => {
             let rooms = sizes.iter().map(|(room, sessions)| proto::room_sizes::Room {
                 jid: room.to_string(),
                 sessions: u32::try_from(*sessions).unwrap_or(u32::MAX),
             });
-            What::Shards(proto::Shards {
-                sizes: Some(proto::RoomSizes { rooms: rooms.collect() }),
-                ..proto::Shards::default()
-            })
+            What::Sizes(proto::RoomSizes { rooms: rooms.collect() })
         }
         Frame::Latencies(domains) => {
             let domains = domains.iter().map(|(domain, latency)| proto::latencies::Domain {
                 name: domain.to_string(),
                 high: *latency == Latency::High,
             });
-            let latencies = Some(proto::Latencies { domains: domains.collect() });
-            What::Shards(proto::Shards { latencies, ..proto::Shards::default() })
+            What::Latencies(proto::Latencies { domains: domains.collect() })
         }
-        Frame::Gateway(frame) => {
-            What::Shards(proto::Shards { gateway: Some(gateway::encode(frame)), ..proto::Shards::default() })
-        }
+        Frame::Gateway(frame) => What::Gateway(gateway::encode(frame)),
         Frame::Pong(stanza) => What::Pong(stanza_message(stanza)),
         Frame::Service(stanza) => What::Service(stanza_message(stanza)),
         Frame::StreamLost { remote, clean } => {
@@ -104,25 +93,27 @@ pub fn encode(frame: &Frame) -> proto::Frame {
 /// If the message is malformed. The error text contains no secrets.
 pub fn decode(frame: proto::Frame) -> Result<Frame, Malformed> {
     Ok(match frame.what.ok_or_else(|| missing("the frame's content"))? {
-        What::Hello(_) | What::Batch(_) => return Err(Malformed("unexpected session-level frame".to_owned())),
+        What::Hello(_) | What::Batch(_) | What::PeerLink(_) => {
+            return Err(Malformed("the frame is not for the core".to_owned()));
+        }
         What::Stanza(message) => Frame::Stanza {
             n: message.n,
             shard: shard(message.shard)?,
             epoch: Epoch(message.epoch),
             stanza: Arc::new(stanza(message)?),
         },
-        What::Handled(handled) if handled.deferred.is_empty() => Frame::Handled(handled.n, handled.answer),
-        What::Handled(handled) => Frame::Deferred(handled.deferred),
-        What::Shards(proto::Shards { sizes: Some(sizes), .. }) => {
+        What::Handled(handled) => Frame::Handled(handled.n, handled.answer),
+        What::Deferred(deferred) => Frame::Deferred(deferred.n),
+        What::Sizes(sizes) => {
             let rooms = sizes.rooms.iter().map(|room| Ok((address(&room.jid)?.into_bare(), room.sessions as usize)));
             Frame::Sizes(rooms.collect::<Result<_, Malformed>>()?)
         }
-        What::Shards(proto::Shards { latencies: Some(latencies), .. }) => {
+        What::Latencies(latencies) => {
             let latency = |high| if high { Latency::High } else { Latency::Low };
             let domains = latencies.domains.into_iter().map(|domain| (domain.name.into(), latency(domain.high)));
             Frame::Latencies(domains.collect())
         }
-        What::Shards(proto::Shards { gateway: Some(frame), .. }) => Frame::Gateway(gateway::decode(frame)?),
+        What::Gateway(frame) => Frame::Gateway(gateway::decode(frame)?),
         What::Shards(shards) => Frame::Shards(shards.entries.into_iter().map(entry).collect::<Result<_, Malformed>>()?),
         What::Pong(message) => Frame::Pong(Box::new(stanza(message)?)),
         What::Service(message) => Frame::Service(Box::new(stanza(message)?)),

@@ -203,7 +203,7 @@ impl DevSite {
         let accounts = self.accounts().iter().map(line).collect::<Vec<_>>().join("\n");
         format!(
             "# `muc-node dev` writes this file at every start.
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {{name: chat}}
 spec:
@@ -227,7 +227,7 @@ kind: Secret
 metadata: {{name: accounts}}
 stringData: {{accounts: {accounts:?}}}
 ---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata: {{name: {ROOM}}}
 spec:
@@ -265,7 +265,7 @@ impl Federation {
         let role = if self.joins_peer { "subscribe" } else { "offersRooms" };
         format!(
             "---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederationPeer
 metadata: {{name: other}}
 spec:

@@ -64,7 +64,7 @@ impl Site {
         };
         let mut text = format!(
             r#"# After an edit, run: muc-node reload
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: MucService
 metadata: {{name: chat}}
 spec:
@@ -97,7 +97,7 @@ spec:
             let _ = write!(
                 text,
                 r#"---
-apiVersion: warren.chat/v1alpha1
+apiVersion: warren.chat/v1
 kind: FederatedRoom
 metadata: {{name: "{room}"}}
 spec:

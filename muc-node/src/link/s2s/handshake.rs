@@ -38,10 +38,16 @@ use super::tuning::Tuning;
 const DIALBACK_BACKOFF: u32 = 4;
 /// The time allowed for trying the addresses of one domain, in connect timeouts. No further attempt starts after it.
 const DOMAIN_CONNECT_TIMEOUTS: u32 = 6;
-/// Before 0.4.0, a hub ends a slower handshake unless one of its peers has a slow profile.
-const OLD_HUB_HANDSHAKE_LIMIT: Duration = Duration::from_secs(15);
 /// With `Auto`, a longer TCP handshake suggests a bearer that cannot afford a post-quantum key exchange.
 const MAX_POST_QUANTUM_CONNECT_TIME: Duration = Duration::from_millis(500);
+
+/// Replaces the TLS library's text for a closed connection, which is a link to its manual.
+fn explain_close(error: anyhow::Error) -> anyhow::Error {
+    if error.root_cause().to_string().contains("close_notify") {
+        return anyhow!("the peer closed the connection during the handshake");
+    }
+    error
+}
 
 /// DNS and TCP. Tests substitute a network that opens no socket.
 pub(super) trait Network: Sync {
@@ -261,7 +267,7 @@ impl<N: Network> Handshake<'_, N> {
             }
             let mut timer = Timer::new(self.tuning, self.redial, connect_time, meter, factor);
             let result = self.try_stream(io, target.direct_tls, &mut timer).await;
-            if let Some(mut opened) = result.map_err(|error| self.explain_close(error, &timer))? {
+            if let Some(mut opened) = result.map_err(explain_close)? {
                 match &mut opened {
                     Opened::Compact(established) => established.address = Some(target.addr),
                     _ => drop(timer.meter().take_socket()),
@@ -275,24 +281,6 @@ impl<N: Network> Handshake<'_, N> {
             tracing::debug!(domain = self.domain, ?waited, "no response to the dialback key; retrying on a new stream");
             factor *= DIALBACK_BACKOFF;
         }
-    }
-
-    /// Replaces the TLS library's text for a closed connection, which is a link to its manual.
-    fn explain_close(&self, error: anyhow::Error, timer: &Timer) -> anyhow::Error {
-        let kind = error.root_cause().downcast_ref::<io::Error>().map(io::Error::kind);
-        if kind == Some(io::ErrorKind::UnexpectedEof) || kind == Some(io::ErrorKind::ConnectionReset) {
-            if self.peer.pairing.is_some() && self.tuning.is_adaptive() && timer.elapsed() >= OLD_HUB_HANDSHAKE_LIMIT {
-                return anyhow!(
-                    "the hub closed the connection after {} s of the handshake. If it runs a release before 0.4.0, \
-                     upgrade it, or pair again with `peer invite --replace --profile slow`",
-                    timer.elapsed().as_secs()
-                );
-            }
-            if error.root_cause().to_string().contains("close_notify") {
-                return anyhow!("the peer closed the connection during the handshake");
-            }
-        }
-        error
     }
 
     /// Dialback needs the DNS on both sides, and cached records can hide a dead DNS server until this step. So look up

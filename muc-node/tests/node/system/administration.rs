@@ -2,7 +2,6 @@
 
 mod load;
 
-use std::net::TcpListener;
 use std::os::unix::fs::MetadataExt;
 use std::time::{Duration, Instant};
 
@@ -12,12 +11,10 @@ use tokio::task::spawn_blocking;
 use tokio::time::{sleep, timeout};
 use warren_admin::grpc::Client;
 use warren_admin::{ErrorKind, Reply, Request, Service, Severity, Status};
-use warren_mesh::grpc::{PeerOptions, Peers};
-use warren_store::{Cluster, Incarnation, Join, Postgres, PostgresOptions};
 use warren_test_postgres::{Durability, Server};
 use warren_testkit::acceptor::{Acceptor, Link};
 use warren_testkit::pki;
-use warren_tls::{ClientSide, Files, ServerSide};
+use warren_tls::Files;
 
 use crate::api::client::{audit_line, call, connect, error, jid, log, next_body, records, rooms, send, status};
 use crate::common::{ALICE, BOB, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT};
@@ -154,30 +151,6 @@ async fn status_reports_a_frozen_node_and_responds_without_the_database() {
     shared.postgres.kill().unwrap();
     wait_for_status(&api, |status| status.nodes.iter().filter(|node| node.responded).count() == 3).await;
     assert_eq!(error(&api, log(ROOM)).await.kind, ErrorKind::Unavailable);
-}
-
-/// The mesh listener of an earlier release serves only sessions, like the one that this test starts.
-#[tokio::test]
-async fn node_of_an_earlier_release_is_reported_as_outdated() {
-    let shared = SharedSite::new().await;
-    let (_node, api) = shared.serve("new", LONG_TTL).await;
-    let _link = shared.join().await;
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let address = listener.local_addr().unwrap().to_string().into();
-    let (me, url) = (Incarnation(1), shared.url.clone());
-    let sides =
-        (ServerSide::mutual(shared.tls.clone()).unwrap(), ClientSide::mutual(shared.tls.clone(), pki::NAME).unwrap());
-    let _old = Peers::start(PeerOptions::new(me, ("old", "rooms.wonderland.lit"), listener, sides)).unwrap();
-    let join = move || {
-        let mut cluster = Postgres::open(&url, PostgresOptions::default()).unwrap().cluster(PostgresOptions::default());
-        cluster.join(&Join { name: "old".into(), incarnation: me, address }).unwrap();
-    };
-    spawn_blocking(join).await.unwrap();
-
-    let status = wait_for_status(&api, |status| status.nodes.len() == 2).await;
-    assert_eq!(severity(&status, "NodeOutdated", "old"), Some(Severity::Warning), "{status:#?}");
-    let (_, notes) = rooms(&api).await;
-    assert!(matches!(&notes[..], [note] if note.contains("without the administration API")), "{notes:?}");
 }
 
 #[tokio::test]

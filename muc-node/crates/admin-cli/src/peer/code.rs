@@ -33,9 +33,9 @@ pub(super) struct Code {
     /// The new site's room domain.
     pub site: String,
     pub users: Vec<String>,
-    /// Never `Auto`, because releases up to 0.3.0 refuse a code with that value.
+    /// `Normal` if `auto` is set.
     pub profile: Profile,
-    /// Replaces `profile` by `Auto` on a site that knows it.
+    /// Whether the link has the profile `Auto`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub auto: bool,
     pub user_rooms: bool,

@@ -1,10 +1,11 @@
 //! The objects that each side of a pairing declares. They depend only on the code and the arguments.
 
 use serde_json::{Value, json};
+use warren_admin::Site;
 use warren_crds::pairing::to_yaml;
 use warren_crds::{GROUP, VERSION};
 
-use super::args::{InviteArgs, PairingOptions};
+use super::args::{InviteArgs, JoinArgs, PairingOptions};
 use super::code::{Code, Profile};
 
 /// The objects for one side of a pairing.
@@ -21,12 +22,15 @@ pub fn secret_name(peer: &str) -> String {
 }
 
 impl Manifests {
-    pub(super) fn for_hub(namespace: &str, args: &InviteArgs, code: &Code) -> Self {
+    pub(super) fn for_hub(site: &Site, args: &InviteArgs, code: &Code) -> Self {
         let mut spec = json!({
             "domain": code.site,
             "vouch": {"domains": code.users},
-            "auth": {"pairing": {"codeSha256": code.pin(), "expires": code.expires}},
+            "auth": {"pairing": {"codeSha256": code.pin(), "expires": code.expires, "deletionPolicy": "Retain"}},
         });
+        if let Some(id) = &site.rebuild_id {
+            spec["auth"]["pairing"]["rebuildId"] = json!(id);
+        }
         if args.all_rooms {
             spec["rooms"] = json!({"all": true});
         } else if !args.rooms.is_empty() {
@@ -35,61 +39,30 @@ impl Manifests {
         if !code.standby.is_empty() {
             spec["standby"] = json!({"addresses": code.standby});
         }
-        Self { peer: peer(namespace, &args.name, code, spec), secret: None }
+        Self { peer: peer(&site.namespace, &args.name, code, &args.options, spec), secret: None }
     }
 
-    pub(super) fn for_site(namespace: &str, name: &str, code: &Code) -> Self {
+    pub(super) fn for_site(namespace: &str, args: &JoinArgs, code: &Code) -> Self {
+        let name = &args.name;
         let endpoints: Vec<_> = code.addresses.iter().map(|at| json!({"host": at.host, "port": at.port})).collect();
-        let spec = json!({
+        let mut spec = json!({
             "domain": code.hub,
             "vouch": {"any": true},
             "subscribe": true,
             "endpoints": endpoints,
             "auth": {"pairing": {"hubKeySha256": code.key, "secretRef": {"name": secret_name(name), "key": "secret"}}},
         });
+        spec[if code.standby.is_empty() { "acceptsStandby" } else { "standsBy" }] = json!(!args.no_standby);
         let secret = json!({
             "apiVersion": "v1",
             "kind": "Secret",
             "metadata": metadata(namespace, &secret_name(name)),
             "stringData": {"secret": code.secret},
         });
-        Self { peer: peer(namespace, name, code, spec), secret: Some(secret) }
+        Self { peer: peer(namespace, name, code, &args.options, spec), secret: Some(secret) }
     }
 
-    /// Adds the fields of the hub's pairing that release 0.2.0 does not know.
-    pub(super) fn retained(&self, rebuild_id: Option<&str>) -> Self {
-        let mut peer = self.peer.clone();
-        let pairing = &mut peer["spec"]["auth"]["pairing"];
-        pairing["deletionPolicy"] = json!("Retain");
-        if let Some(id) = rebuild_id {
-            pairing["rebuildId"] = json!(id);
-        }
-        Self { peer, secret: None }
-    }
-
-    /// Adds the field of the joining site that release 0.2.0 does not know.
-    pub(super) fn with_standby(&self, code: &Code, is_accepted: bool) -> Self {
-        let mut peer = self.peer.clone();
-        peer["spec"][if code.standby.is_empty() { "acceptsStandby" } else { "standsBy" }] = json!(is_accepted);
-        Self { peer, secret: self.secret.clone() }
-    }
-
-    /// Adds the fields for people and their rooms, which release 0.2.0 does not know.
-    pub(super) fn with_people(mut self, code: &Code, options: &PairingOptions) -> Self {
-        self.peer["spec"]["sharesPeople"] = json!(!options.no_people);
-        self.peer["spec"]["sharesPublicRooms"] = json!(code.user_rooms);
-        self.peer["spec"]["remoteOwners"] = json!(code.remote_owners && !options.no_remote_owners);
-        self
-    }
-
-    /// Sets the profile that release 0.3.0 does not know.
-    pub(super) fn with_auto_profile(&self) -> Self {
-        let mut peer = self.peer.clone();
-        peer["spec"]["profile"] = json!(Profile::Auto);
-        Self { peer, secret: self.secret.clone() }
-    }
-
-    /// States on further lines what [`Self::with_people`] has allowed.
+    /// States on further lines what the FederationPeer allows for people and their rooms.
     pub(super) fn people_remark(&self) -> String {
         let remarks = [
             ("sharesPeople", "\nLists of people may cross the link."),
@@ -129,9 +102,14 @@ impl Manifests {
 }
 
 /// Completes `spec` with the settings that both sides share.
-fn peer(namespace: &str, name: &str, code: &Code, mut spec: Value) -> Value {
+fn peer(namespace: &str, name: &str, code: &Code, options: &PairingOptions, mut spec: Value) -> Value {
     spec["sharesUserRooms"] = json!(code.user_rooms);
-    if code.profile != Profile::Normal {
+    spec["sharesPeople"] = json!(!options.no_people);
+    spec["sharesPublicRooms"] = json!(code.user_rooms);
+    spec["remoteOwners"] = json!(code.remote_owners && !options.no_remote_owners);
+    if code.auto {
+        spec["profile"] = json!(Profile::Auto);
+    } else if code.profile != Profile::Normal {
         spec["profile"] = json!(code.profile);
         spec["presence"] = json!("Summary");
         spec["catchUp"] = json!("LiveFirst");
@@ -150,10 +128,14 @@ fn metadata(namespace: &str, name: &str) -> Value {
 
 #[cfg(test)]
 mod tests {
+    use clap::{Args, Command, FromArgMatches};
+
     use super::*;
 
     #[test]
     fn only_slow_links_get_live_first_and_presence_summaries() {
+        let matches = JoinArgs::augment_args(Command::new("join")).get_matches_from(["join", "CODE"]);
+        let args = JoinArgs::from_arg_matches(&matches).unwrap();
         for (profile, expected) in [
             ("Normal", json!([null, null, null])),
             ("Slow", json!(["Slow", "LiveFirst", "Summary"])),
@@ -161,7 +143,7 @@ mod tests {
         ] {
             let code = json!({"hub": "rooms.hq.lit", "addresses": [], "key": "", "secret": "", "expires": 0,
                 "site": "rooms.ship.lit", "users": ["ship.lit"], "profile": profile, "userRooms": true});
-            let manifests = Manifests::for_site("", "hub", &serde_json::from_value(code).unwrap());
+            let manifests = Manifests::for_site("", &args, &serde_json::from_value(code).unwrap());
             let spec = &manifests.peer["spec"];
             assert_eq!(json!([spec["profile"], spec["catchUp"], spec["presence"]]), expected);
         }

@@ -7,8 +7,6 @@ use super::args::InviteArgs;
 use super::code::Code;
 
 const MAX_ADDRESSES: usize = 4;
-pub(super) const NEEDS_UPGRADE: &str =
-    "a part of this site runs a release that knows no standby: upgrade its nodes, and on Kubernetes the chart warren";
 
 fn find(site: &Site, part: StandbyPart) -> Option<&DeclaredPeer> {
     site.peers.iter().find(|peer| peer.standby == Some(part) && peer.domain != site.domain)

@@ -12,7 +12,7 @@ use warren_tls::ClientSide;
 use super::connect::Target;
 use super::proto::admin_client::AdminClient;
 use super::proto::call_response::Item;
-use super::{FRAMING_BYTES, MAX_REPLY_BYTES, MAX_REQUEST_BYTES, codec, proto};
+use super::{FRAMING_BYTES, MAX_REPLY_BYTES, MAX_REQUEST_BYTES, codec, proto, protocol};
 use crate::{Error, Replies, Reply, Request, Service};
 
 /// A client for one node. Clones share the connection, which is opened by the first call and reopened after a failure.
@@ -51,10 +51,11 @@ impl Client {
 
     async fn start(mut self, request: Request) -> Result<Call, Error> {
         let request = codec::encode("request", &request, MAX_REQUEST_BYTES)?;
-        match self.inner.call(proto::CallRequest { request, caller: self.caller }).await {
-            Ok(response) => Ok(Call { responses: response.into_inner(), target: self.target }),
-            Err(status) => Err(self.target.explain(&status)),
-        }
+        let mut request = tonic::Request::new(proto::CallRequest { request, caller: self.caller });
+        protocol::state(request.metadata_mut());
+        let response = self.inner.call(request).await.map_err(|status| self.target.explain(&status))?;
+        let mismatch = protocol::check_server(response.metadata()).err();
+        Ok(Call { mismatch, responses: response.into_inner(), target: self.target })
     }
 }
 
@@ -69,25 +70,22 @@ impl Service for Client {
 
 /// A call in progress.
 struct Call {
+    /// Set if the node has another protocol number. It becomes the first reply.
+    mismatch: Option<String>,
     responses: Streaming<proto::CallResponse>,
     target: Arc<Target>,
 }
 
 impl Call {
     async fn next(&mut self) -> Result<Option<Reply>, Error> {
-        loop {
-            let response = self.responses.message().await.map_err(|status| self.target.explain(&status))?;
-            match response.ok_or_else(|| self.target.unavailable("the call ended early"))?.item {
-                Some(Item::Reply(json)) => {
-                    if let Some(reply) = codec::decode_reply(&json)? {
-                        return Ok(Some(reply));
-                    }
-                }
-                Some(Item::Error(json)) => return Err(codec::decode_error(&json)),
-                Some(Item::Done(_)) => return Ok(None),
-                // The node runs a later release and has sent a kind of item that this client does not know. Skip it.
-                None => {}
-            }
+        if let Some(mismatch) = self.mismatch.take() {
+            return Ok(Some(Reply::Note(format!("warning: {mismatch}"))));
+        }
+        let response = self.responses.message().await.map_err(|status| self.target.explain(&status))?;
+        match response.and_then(|it| it.item).ok_or_else(|| self.target.unavailable("the call ended early"))? {
+            Item::Reply(json) => codec::decode_reply(&json).map(Some),
+            Item::Error(json) => Err(codec::decode_error(&json)),
+            Item::Done(_) => Ok(None),
         }
     }
 }

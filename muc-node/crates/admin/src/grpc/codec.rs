@@ -1,11 +1,6 @@
-//! Converts between the API's types and their JSON on the wire, and tolerates the additions of later releases.
+//! Converts between the API's types and their JSON on the wire.
 
-use std::collections::BTreeMap;
-use std::fmt;
-
-use serde::de::value::StrDeserializer;
-use serde::{Deserialize, Serialize, de};
-use serde_json::value::RawValue;
+use serde::Serialize;
 
 use crate::{Error, ErrorKind, Reply, Request};
 
@@ -34,52 +29,16 @@ pub(super) fn decode_error(json: &[u8]) -> Error {
 
 pub(super) fn decode_request(json: &[u8]) -> Result<Request, Error> {
     serde_json::from_slice(json).map_err(|error| {
-        let message = format!("the node does not understand the request ({error}): upgrade it to the client's release");
+        let message = format!("the node does not understand the request ({error}): use a client of the node's release");
         Error::new(ErrorKind::Unsupported, message)
     })
 }
 
-/// Returns `None` for a kind of reply that a later release has added. A malformed reply of a known kind is an error,
-/// because skipping it would leave a gap in the output.
-pub(super) fn decode_reply(json: &[u8]) -> Result<Option<Reply>, Error> {
-    match serde_json::from_slice(json) {
-        Ok(reply) => Ok(Some(reply)),
-        Err(_) if kind(json).is_some_and(|kind| is_unknown_kind(&kind)) => Ok(None),
-        Err(error) => Err(malformed("reply", &error)),
-    }
+pub(super) fn decode_reply(json: &[u8]) -> Result<Reply, Error> {
+    serde_json::from_slice(json).map_err(|error| malformed("reply", &error))
 }
 
 fn malformed(what: &str, error: &serde_json::Error) -> Error {
     let message = format!("cannot decode the node's {what} ({error}): use a client of the node's release");
     Error::new(ErrorKind::Internal, message)
-}
-
-/// The variant name of an externally tagged enum: the only key of an object, or a plain string.
-fn kind(json: &[u8]) -> Option<String> {
-    let tagged = serde_json::from_slice::<BTreeMap<String, &RawValue>>(json);
-    tagged.map_or_else(|_| serde_json::from_slice(json).ok(), |object| object.into_keys().next())
-}
-
-/// Whether `Reply` has no variant named `kind`. This probes the derived deserialiser, so that no list of variant names
-/// has to be maintained.
-fn is_unknown_kind(kind: &str) -> bool {
-    matches!(Reply::deserialize(StrDeserializer::new(kind)), Err(Probe::UnknownVariant))
-}
-
-#[derive(Debug, thiserror::Error)]
-enum Probe {
-    #[error("unknown variant")]
-    UnknownVariant,
-    #[error("known variant without content")]
-    Other,
-}
-
-impl de::Error for Probe {
-    fn custom<T: fmt::Display>(_: T) -> Self {
-        Self::Other
-    }
-
-    fn unknown_variant(_: &str, _: &'static [&'static str]) -> Self {
-        Self::UnknownVariant
-    }
 }

@@ -66,10 +66,6 @@ impl Target {
     /// sends a command's own error as an ordinary response message.
     pub(super) fn explain(&self, status: &Status) -> Error {
         match status.code() {
-            Code::Unimplemented => Error::new(
-                ErrorKind::Unsupported,
-                format!("the node at {self} runs a release without the administration API: upgrade it"),
-            ),
             Code::OutOfRange | Code::ResourceExhausted => Error::new(
                 ErrorKind::Internal,
                 format!("a message to or from the node at {self} exceeds a size limit: {}", status.message()),

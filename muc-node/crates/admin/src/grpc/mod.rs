@@ -3,6 +3,7 @@
 mod client;
 mod codec;
 mod connect;
+mod protocol;
 mod server;
 mod short_path;
 mod tasks;

@@ -13,7 +13,7 @@ use tonic::{Extensions, Response, Status};
 
 use super::proto::admin_server::{Admin, AdminServer};
 use super::proto::call_response::Item;
-use super::{FRAMING_BYTES, MAX_REPLY_BYTES, MAX_REQUEST_BYTES, codec, proto};
+use super::{FRAMING_BYTES, MAX_REPLY_BYTES, MAX_REQUEST_BYTES, codec, proto, protocol};
 use crate::{Error, ErrorKind, Replies, Request};
 
 /// The pause after a failure to accept a connection, which is usually a temporary shortage of file descriptors.
@@ -77,8 +77,10 @@ impl<H: Handler> Admin for Adapter<H> {
     type CallStream = BoxStream<'static, Result<proto::CallResponse, Status>>;
 
     async fn call(&self, request: tonic::Request<proto::CallRequest>) -> Result<Response<Self::CallStream>, Status> {
-        let (_, extensions, call) = request.into_parts();
-        let replies = identify(&extensions, call.caller)
+        let (metadata, extensions, call) = request.into_parts();
+        let replies = protocol::check_client(&metadata)
+            .map_err(|message| Error::new(ErrorKind::Unsupported, message))
+            .and_then(|()| identify(&extensions, call.caller))
             .and_then(|caller| Ok(self.0.call(caller, codec::decode_request(&call.request)?)))
             .unwrap_or_else(|error| stream::iter([Err(error)]).boxed());
         let responses = stream::unfold(Some(replies), |replies| async {
@@ -91,7 +93,9 @@ impl<H: Handler> Admin for Adapter<H> {
             };
             Some((Ok(proto::CallResponse { item: Some(item) }), rest))
         });
-        Ok(Response::new(responses.boxed()))
+        let mut response = Response::new(responses.boxed());
+        protocol::state(response.metadata_mut());
+        Ok(response)
     }
 }
 

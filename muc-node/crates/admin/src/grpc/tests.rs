@@ -13,7 +13,8 @@ use futures::{StreamExt, stream};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
-use tonic::{Response, Status};
+use tonic::metadata::MetadataMap;
+use tonic::{Extensions, Response, Status};
 use warren_tls::{ClientSide, ServerSide};
 
 use super::proto::admin_server::{Admin, AdminServer};
@@ -104,12 +105,13 @@ async fn missing_socket_is_named_in_the_error() {
 }
 
 #[tokio::test]
-async fn node_without_the_api_is_reported_as_unsupported() {
-    let (addr, security) = listen(Routes::default()).await;
-    assert_eq!(notes(&Client::tcp(addr, security.clone()), Request::Status).await, [Err(ErrorKind::Unsupported)]);
-    let error = TaskClient::new(&addr.to_string(), security).run("status", Vec::new()).await.unwrap_err();
-    assert_eq!(error.kind, ErrorKind::Unsupported);
-    assert!(error.message.ends_with("upgrade it"), "{error}");
+async fn client_with_another_protocol_number_is_refused_before_its_command_runs() {
+    let (addr, security) = listen(routes(script(|_, _| panic!("the command has run")))).await;
+    let target = Arc::new(connect::Target::Tcp(addr.to_string(), security));
+    let request = proto::CallRequest { request: serde_json::to_vec(&Request::Status).unwrap(), caller: String::new() };
+    let response = proto::admin_client::AdminClient::new(target.channel()).call(request).await.unwrap();
+    let Some(Item::Error(json)) = response.into_inner().message().await.unwrap().unwrap().item else { panic!() };
+    assert!(codec::decode_error(&json).message.starts_with("this program has protocol 0, and the service "));
 }
 
 #[test]
@@ -117,20 +119,23 @@ fn unknown_command_is_reported_as_unsupported() {
     assert_eq!(codec::decode_request(br#"{"command":"defragment"}"#).unwrap_err().kind, ErrorKind::Unsupported);
 }
 
-/// A server that sends the given items, whatever the request.
-struct Raw(Vec<Option<Item>>);
+/// A server that sends the given metadata and items, whatever the request.
+struct Raw(MetadataMap, Vec<Option<Item>>);
 
 #[tonic::async_trait]
 impl Admin for Raw {
     type CallStream = BoxStream<'static, Result<proto::CallResponse, Status>>;
 
     async fn call(&self, _: tonic::Request<proto::CallRequest>) -> Result<Response<Self::CallStream>, Status> {
-        Ok(Response::new(stream::iter(self.0.clone()).map(|item| Ok(proto::CallResponse { item })).boxed()))
+        let items = stream::iter(self.1.clone()).map(|item| Ok(proto::CallResponse { item }));
+        Ok(Response::from_parts(self.0.clone(), items.boxed(), Extensions::new()))
     }
 }
 
 async fn receive(items: Vec<Option<Item>>) -> Vec<Result<String, ErrorKind>> {
-    notes(&tcp_client(Routes::new(AdminServer::new(Raw(items)))).await, Request::Status).await
+    let mut metadata = MetadataMap::new();
+    protocol::state(&mut metadata);
+    notes(&tcp_client(Routes::new(AdminServer::new(Raw(metadata, items)))).await, Request::Status).await
 }
 
 fn reply(json: &str) -> Item {
@@ -138,14 +143,14 @@ fn reply(json: &str) -> Item {
 }
 
 #[tokio::test]
-async fn replies_of_a_later_release_are_skipped() {
-    let known = [reply(r#"{"weather":{"rain":1}}"#), reply(r#""heartbeat""#), reply(r#"{"note":"a"}"#)];
-    let items = [None].into_iter().chain(known.map(Some)).chain([Some(Item::Done(proto::Done {}))]);
-    assert_eq!(receive(items.collect()).await, [Ok("a".to_owned())]);
+async fn client_warns_of_a_server_with_another_protocol_number() {
+    let server = Raw(MetadataMap::new(), vec![Some(reply(r#"{"note":"a"}"#)), Some(Item::Done(proto::Done {}))]);
+    let notes = notes(&tcp_client(Routes::new(AdminServer::new(server))).await, Request::Status).await;
+    assert!(matches!(&notes[..], [Ok(warning), Ok(_)] if warning.contains("and the service 0")), "{notes:?}");
 }
 
 #[tokio::test]
-async fn malformed_reply_of_a_known_kind_is_an_error() {
+async fn malformed_reply_is_an_error() {
     let items = vec![Some(reply(r#"{"room":{"title":1}}"#)), Some(Item::Done(proto::Done {}))];
     assert_eq!(receive(items).await, [Err(ErrorKind::Internal)]);
 }

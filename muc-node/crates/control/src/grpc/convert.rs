@@ -111,8 +111,8 @@ impl TryFrom<proto::ApplyResponse> for ApplyOutcome {
             Outcome::Accepted(accepted) => Ok(Self::Done(match accepted.change() {
                 Change::New => Applied::New,
                 Change::Unchanged => Applied::Unchanged,
-                // A newer node may report other kinds of change. All of them mean that the object was accepted.
-                Change::Changed | Change::Unspecified => Applied::Changed,
+                Change::Changed => Applied::Changed,
+                Change::Unspecified => return Err(missing("change")),
             })),
             Outcome::Refused(proto::Refused { reason, message, field, holder_uid, holder }) => {
                 let holder = holder.map(ObjectName::try_from).transpose()?.map(|name| (name, holder_uid));
@@ -305,14 +305,6 @@ mod tests {
         assert!(error_after(|o| o.name.as_mut().unwrap().name.clear()).contains("name"));
         let error = error_after(|o| o.body = br#"{"Service": {"secret": "hunter2"}}"#.to_vec());
         assert!(error.contains("body") && !error.contains("hunter2"), "{error}");
-    }
-
-    /// A newer node may send enum values that this version does not define.
-    #[test]
-    fn unknown_change_value_is_read_as_changed() {
-        let accepted = proto::Accepted { change: 77 };
-        let response = proto::ApplyResponse { result: Some(proto::apply_response::Result::Accepted(accepted)) };
-        assert_eq!(ApplyOutcome::try_from(response), Ok(ApplyOutcome::Done(Applied::Changed)));
     }
 
     #[test]

@@ -46,20 +46,10 @@ impl Outbox {
         }
     }
 
-    /// Returns the gRPC messages to send. `batches` says whether the receiving node accepts batches. If it does not,
-    /// each frame becomes a separate message.
-    pub(super) fn into_messages(mut self, batches: bool) -> Vec<proto::Frame> {
+    /// Returns the gRPC messages to send.
+    pub(super) fn into_messages(mut self) -> Vec<proto::Frame> {
         self.close();
-        let mut messages = Vec::new();
-        for message in self.closed {
-            match message.what {
-                Some(What::Batch(mut batch)) if !batches => {
-                    messages.extend(std::iter::from_fn(|| unpack(&mut batch)?.ok()));
-                }
-                _ => messages.push(message),
-            }
-        }
-        messages
+        self.closed
     }
 }
 

@@ -13,6 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::Streaming;
 use tonic::transport::{Endpoint, Uri};
 use warren_model::Incarnation;
+use warren_model::backoff::Backoff;
 use warren_tls::{ClientSide, CloseHandle, Io};
 
 use super::hello::Identity;
@@ -24,14 +25,11 @@ use super::{HANDSHAKE_TIMEOUT, HTTP2_FRAME_BYTES, HTTP2_WINDOW_BYTES, MAX_BACKOF
 /// The delay before the first retry.
 const INITIAL_BACKOFF: Duration = Duration::from_millis(25);
 
-/// Exponential backoff between connection attempts. The first attempt is not delayed.
-#[derive(Default)]
-struct Backoff(Duration);
-
-impl Backoff {
-    async fn wait(&mut self) {
-        sleep(self.0).await;
-        self.0 = (self.0 * 2).clamp(INITIAL_BACKOFF, MAX_BACKOFF);
+/// Waits before a connection attempt. The first attempt is not delayed.
+async fn wait(backoff: &mut Backoff) {
+    let delay = backoff.advance(INITIAL_BACKOFF / 2, MAX_BACKOFF);
+    if backoff.attempts() > 1 {
+        sleep(delay).await;
     }
 }
 
@@ -49,7 +47,7 @@ pub(super) async fn dial(
     let mut report_refusal = true;
     let mut last_error = String::new();
     while let Some(address) = hub.address(peer) {
-        backoff.wait().await;
+        wait(&mut backoff).await;
         let dialer = Dialer { identity: &identity, security: &security, keepalive };
         match dialer.session(&hub, peer, &address).await {
             Ok((id, flow, inbound)) => {
@@ -60,7 +58,7 @@ pub(super) async fn dial(
                 // Reset the backoff only after a lasting session, so that sessions that fail at once cause no busy
                 // loop.
                 if since.elapsed() >= MAX_BACKOFF {
-                    backoff = Backoff::default();
+                    backoff.reset();
                 }
             }
             Err(ConnectError { refused, text }) => {
@@ -88,7 +86,7 @@ pub(super) async fn probe(hub: Arc<Hub>, peer: Incarnation) {
         if hub.is_live(peer) {
             return;
         }
-        backoff.wait().await;
+        wait(&mut backoff).await;
         let result = connect_any(&address, TcpStream::connect::<SocketAddr>).await;
         if matches!(result, Err(ConnectError { refused: true, .. })) {
             return hub.report_refused(peer);
@@ -170,7 +168,7 @@ impl Dialer<'_> {
         let (inbound, hello) = timeout(HANDSHAKE_TIMEOUT, self.handshake(io, outbound, peer))
             .await
             .map_err(|_| format!("no hello within {} s", HANDSHAKE_TIMEOUT.as_secs()))??;
-        let id = hub.begin(peer, hello, sender, flow.clone(), cut);
+        let id = hub.begin(peer, hello.node, sender, flow.clone(), cut);
         let id = id.ok_or_else(|| "the node has left the cluster".to_owned())?;
         // `hub` has registered the session, and will close the connection when that session ends.
         guard.0 = None;

@@ -2,12 +2,9 @@
 
 use bytes::Bytes;
 use warren_model::Incarnation;
+use warren_model::cluster::NODE_PROTOCOL;
 
 use super::proto::{self, frame::What};
-
-/// The version of the node-to-node protocol in this build. A node accepts other nodes whose version differs by at most
-/// one.
-pub const VERSION: u32 = 3;
 
 /// The identity that this node presents in its hello.
 #[derive(Clone, Debug)]
@@ -24,8 +21,8 @@ pub(super) enum HandshakeError {
     NoHello,
     #[error("an incarnation must be 16 bytes long")]
     InvalidIncarnation,
-    #[error("mesh protocol version {remote} is incompatible with this node's version {VERSION}")]
-    Version { remote: u32 },
+    #[error("the node has protocol {remote}, but this node has protocol {NODE_PROTOCOL}")]
+    Protocol { remote: u32 },
     #[error("the node belongs to site \"{remote}\", but this node belongs to \"{local}\"")]
     Site { remote: String, local: String },
     #[error("the hello is addressed to {to}, but this node is {me}")]
@@ -55,13 +52,11 @@ impl Identity {
     pub fn hello(&self, to: Incarnation) -> proto::Frame {
         proto::Frame {
             what: Some(What::Hello(proto::Hello {
-                version: VERSION,
+                protocol: NODE_PROTOCOL,
                 incarnation: to_bytes(self.me),
                 node: self.node.clone(),
                 site: self.site.clone(),
                 to: to_bytes(to),
-                batches: true,
-                overtaking: true,
             })),
         }
     }
@@ -69,9 +64,9 @@ impl Identity {
     /// Validates the first frame of a session. Returns the id of the sender's process, and its hello.
     pub fn check_hello(&self, first: Option<proto::Frame>) -> Result<(Incarnation, proto::Hello), HandshakeError> {
         let Some(proto::Frame { what: Some(What::Hello(hello)) }) = first else { return Err(HandshakeError::NoHello) };
-        // Check the version first, because other versions may encode the remaining fields differently.
-        if hello.version == 0 || hello.version.abs_diff(VERSION) > 1 {
-            return Err(HandshakeError::Version { remote: hello.version });
+        // Check the number first, because another protocol may encode the remaining fields differently.
+        if hello.protocol != NODE_PROTOCOL {
+            return Err(HandshakeError::Protocol { remote: hello.protocol });
         }
         let (peer, to) = (parse_incarnation(&hello.incarnation)?, parse_incarnation(&hello.to)?);
         if hello.site != self.site {

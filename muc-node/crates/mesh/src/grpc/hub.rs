@@ -92,9 +92,6 @@ struct Session {
     flow: Arc<Flow>,
     cut: CloseHandle,
     node: String,
-    /// Whether the peer accepts several frames packed into one gRPC message.
-    batches: bool,
-    overtaking: bool,
 }
 
 struct QueuedEvent {
@@ -297,12 +294,11 @@ impl Hub {
     pub fn begin(
         &self,
         peer: Incarnation,
-        hello: proto::Hello,
+        node: String,
         sender: FrameSender,
         flow: Arc<Flow>,
         cut: CloseHandle,
     ) -> Option<u64> {
-        let proto::Hello { node, batches, overtaking, .. } = hello;
         let mut state = self.lock();
         if state.stopping || !state.wanted.contains_key(&peer) {
             return None;
@@ -311,7 +307,7 @@ impl Hub {
         let id = state.next_session_id;
         state.next_session_id += 1;
         tracing::debug!(%peer, node, "mesh session established");
-        state.live.insert(peer, Session { id, sender: Some(sender), flow, cut, node, batches, overtaking });
+        state.live.insert(peer, Session { id, sender: Some(sender), flow, cut, node });
         state.emit(id, Event::Connected(peer));
         Some(id)
     }
@@ -364,7 +360,7 @@ impl Hub {
         let State { live, announced, .. } = &mut *state;
         let Some(live) = live.get(&to).filter(|live| announced.get(&to) == Some(&live.id)) else { return };
         let Some(sender) = &live.sender else { return };
-        let frames: Frames = outbox.into_messages(live.batches).into_iter().map(with_size).collect();
+        let frames: Frames = outbox.into_messages().into_iter().map(with_size).collect();
         if let Some((_, size)) = frames.iter().find(|(_, size)| *size > MAX_FRAME_BYTES) {
             tracing::error!(peer = %to, size, max = MAX_FRAME_BYTES, "mesh frame exceeds the size limit");
             return self.finish(&mut state, to, "mesh frame exceeds the size limit");
@@ -376,10 +372,6 @@ impl Hub {
             tracing::warn!(peer = %to, queued, max = self.max_queued, "mesh send queue is full; the node reads too slowly");
             self.finish(&mut state, to, "the send queue is full");
         }
-    }
-
-    pub fn supports_overtaking(&self, peer: Incarnation) -> bool {
-        self.lock().live.get(&peer).is_some_and(|live| live.overtaking)
     }
 
     /// The size of the peer's send queue, in bytes.

@@ -21,7 +21,6 @@ mod session;
 use std::time::Duration;
 
 pub use batch::{Outbox, unpack};
-pub use hello::VERSION;
 pub use hub::{Event, Events};
 pub use peers::{PeerOptions, Peers};
 

@@ -127,11 +127,6 @@ impl Peers {
         self.hub.send(to, frames);
     }
 
-    /// Whether the peer is connected, and can take over a room in which messages have overtaken a backlog.
-    pub fn supports_overtaking(&self, peer: Incarnation) -> bool {
-        self.hub.supports_overtaking(peer)
-    }
-
     /// The size of the peer's send queue in bytes, excluding socket buffers.
     pub fn queued_bytes(&self, to: Incarnation) -> usize {
         self.hub.queued_bytes(to)

@@ -83,7 +83,8 @@ impl Mesh for MeshService {
         })?;
         let (outbound, sender, flow) = Outbound::new(self.identity.hello(peer));
         self.wait_until_known(peer).await?;
-        let id = self.hub.begin(peer, hello, sender, flow.clone(), cut).ok_or(HandshakeError::UnknownPeer(peer))?;
+        let id =
+            self.hub.begin(peer, hello.node, sender, flow.clone(), cut).ok_or(HandshakeError::UnknownPeer(peer))?;
         tokio::spawn(receive(self.hub.clone(), peer, id, flow, inbound));
         Ok(Response::new(Box::pin(ResponseStream(outbound))))
     }

@@ -12,24 +12,23 @@ use tokio::time::{Instant, timeout};
 use tonic::transport::Endpoint;
 use tonic::transport::server::TcpIncoming;
 use tonic::{Code, Request, Response, Status, Streaming};
+use warren_mesh::grpc::Event;
 use warren_mesh::grpc::proto::mesh_client::MeshClient;
 use warren_mesh::grpc::proto::mesh_server::{Mesh, MeshServer};
 use warren_mesh::grpc::proto::{self, frame::What};
-use warren_mesh::grpc::{Event, VERSION};
 use warren_model::Incarnation;
+use warren_model::cluster::NODE_PROTOCOL;
 
 use crate::common::*;
 
 fn hello(me: Incarnation, to: Incarnation) -> proto::Hello {
     let bytes = |incarnation: Incarnation| Bytes::copy_from_slice(&incarnation.0.to_be_bytes());
     proto::Hello {
-        version: VERSION,
+        protocol: NODE_PROTOCOL,
         incarnation: bytes(me),
         node: "somebody".to_owned(),
         site: SITE.to_owned(),
         to: bytes(to),
-        batches: false,
-        overtaking: false,
     }
 }
 
@@ -65,8 +64,8 @@ async fn invalid_hello_is_rejected_with_a_reason() {
     for (first, text) in [
         (frame(1, 1), "not a hello"),
         (proto::Frame { what: None }, "not a hello"),
-        (hello_frame(proto::Hello { version: VERSION + 2, ..good() }), "version 3"),
-        (hello_frame(proto::Hello { version: 0, ..good() }), "version 0"),
+        (hello_frame(proto::Hello { protocol: NODE_PROTOCOL + 1, ..good() }), "but this node has protocol"),
+        (hello_frame(proto::Hello { protocol: 0, ..good() }), "the node has protocol 0"),
         (hello_frame(proto::Hello { site: "chat.elsewhere.lit".to_owned(), ..good() }), "belongs to site"),
         (hello_frame(proto::Hello { incarnation: Bytes::from_static(b"short"), ..good() }), "16 bytes"),
         (hello_frame(hello(LOW, LOW)), "is addressed to"),
@@ -78,9 +77,7 @@ async fn invalid_hello_is_rejected_with_a_reason() {
         assert!(status.message().contains(text), "{text}: {}", status.message());
     }
     node.expect_no_event(Duration::from_millis(100)).await;
-    // The next protocol version is accepted.
-    let (_sender, mut inbound) =
-        dial(&node, hello_frame(proto::Hello { version: VERSION + 1, ..good() })).await.unwrap();
+    let (_sender, mut inbound) = dial(&node, hello_frame(good())).await.unwrap();
     node.expect_connected(LOW).await;
     assert!(matches!(inbound.message().await, Ok(Some(proto::Frame { what: Some(What::Hello(_)) }))));
 }
@@ -142,33 +139,17 @@ fn batch(frames: &[proto::Frame]) -> proto::Frame {
     proto::Frame { what: Some(What::Batch(bytes)) }
 }
 
-/// A node of the previous version cannot decode a batch (several frames in one message), and would end the session.
 #[tokio::test]
-async fn batches_are_sent_only_if_the_hello_requests_them() {
+async fn small_frames_are_sent_in_batches() {
     let frames = [frame(1, 10), frame(2, 10), frame(3, 100_000), frame(4, 10)];
-    let packed = [batch(&frames[..2]), frames[2].clone(), batch(&frames[3..])];
-    for (batches, expected) in [(false, &frames[..]), (true, &packed[..])] {
-        let mut node = start(HIGH);
-        let _listener = expect_low(&node);
-        let (_sender, mut inbound) =
-            dial(&node, hello_frame(proto::Hello { batches, ..hello(LOW, HIGH) })).await.unwrap();
-        node.expect_connected(LOW).await;
-        node.peers.send(LOW, frames.iter().cloned().collect());
-        inbound.message().await.unwrap().expect("the node's hello");
-        for message in expected {
-            assert_eq!(timeout(TIMEOUT, inbound.message()).await.unwrap().unwrap().as_ref(), Some(message));
-        }
-    }
-}
-
-#[tokio::test]
-async fn support_for_overtaking_follows_the_hello() {
-    for overtaking in [false, true] {
-        let mut node = start(HIGH);
-        let _listener = expect_low(&node);
-        let _session = dial(&node, hello_frame(proto::Hello { overtaking, ..hello(LOW, HIGH) })).await.unwrap();
-        node.expect_connected(LOW).await;
-        assert_eq!(node.peers.supports_overtaking(LOW), overtaking);
+    let mut node = start(HIGH);
+    let _listener = expect_low(&node);
+    let (_sender, mut inbound) = dial(&node, hello_frame(hello(LOW, HIGH))).await.unwrap();
+    node.expect_connected(LOW).await;
+    node.peers.send(LOW, frames.iter().cloned().collect());
+    inbound.message().await.unwrap().expect("the node's hello");
+    for message in [batch(&frames[..2]), frames[2].clone(), batch(&frames[3..])] {
+        assert_eq!(timeout(TIMEOUT, inbound.message()).await.unwrap().unwrap(), Some(message));
     }
 }
 
@@ -191,7 +172,7 @@ async fn client_rejects_a_hello_from_the_wrong_node() {
     for (answer, good) in [
         (hello_frame(hello(other, LOW)), false),
         (hello_frame(hello(HIGH, other)), false),
-        (hello_frame(proto::Hello { version: VERSION + 2, ..hello(HIGH, LOW) }), false),
+        (hello_frame(proto::Hello { protocol: NODE_PROTOCOL + 1, ..hello(HIGH, LOW) }), false),
         (hello_frame(proto::Hello { site: String::new(), ..hello(HIGH, LOW) }), false),
         (frame(1, 1), false),
         (hello_frame(hello(HIGH, LOW)), true),

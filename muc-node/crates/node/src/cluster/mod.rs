@@ -50,8 +50,6 @@ pub(crate) struct ClusterState {
     /// Nodes whose address refuses connections. They are still cluster members, because no other node has taken over
     /// their shards yet.
     not_listening: BTreeSet<Incarnation>,
-    /// The members that run an older release, whether or not they are still connected.
-    older: BTreeSet<Incarnation>,
     /// The sizes of this node's large rooms, as last broadcast.
     local_sizes: RoomSizes,
     remote_sizes: BTreeMap<Incarnation, RoomSizes>,
@@ -73,7 +71,6 @@ impl ClusterState {
             view_requested: false,
             sessions: BTreeSet::new(),
             not_listening: BTreeSet::new(),
-            older: BTreeSet::new(),
             local_sizes: RoomSizes::new(),
             remote_sizes: BTreeMap::new(),
             handover: Handover::default(),
@@ -99,10 +96,6 @@ impl ClusterState {
     pub(crate) fn term(&self) -> Option<Term> {
         let epoch = self.owner(self.leader_shard?).epoch;
         self.is_leader().then(|| Term { epoch, nodes: self.sessions.clone() })
-    }
-
-    pub(crate) fn has_older_nodes(&self) -> bool {
-        !self.older.is_empty()
     }
 
     pub(crate) fn is_leader(&self) -> bool {
@@ -228,7 +221,6 @@ impl ClusterState {
     fn merge_view(&mut self, view: &ClusterView) {
         self.view_requested = false;
         self.table.merge_view(view);
-        self.older.retain(|node| self.table.is_open(*node));
         self.not_listening.retain(|node| self.table.is_open(*node));
     }
 }

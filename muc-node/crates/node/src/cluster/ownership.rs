@@ -10,7 +10,7 @@ use warren_store::Moved;
 use super::{ClusterState, Entry, Frame, Owner};
 use crate::host::RoomHost;
 use crate::io::READ_OCCUPIED;
-use crate::{Node, Request, config, inbound, link};
+use crate::{Node, Request, inbound, link};
 
 /// Why the ownership table has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,13 +19,6 @@ enum Cause {
     OwnMove,
     /// The store or another node has reported the change.
     Report,
-}
-
-/// The release that another node runs.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Release {
-    Current,
-    Older,
 }
 
 /// Applies the list of nodes and shard owners that was read from the store.
@@ -37,7 +30,6 @@ pub(crate) fn handle_view(node: &mut Node, view: &ClusterView, now: Now) {
         node.lost_input.handle_vanished_node(now);
     }
     node.cluster.merge_view(view);
-    config::update_older_nodes(node, now);
     node.router.forget_former_members(&node.cluster);
     node.direct.handle_view(view, &node.cluster, &node.host, now.mono);
     reconcile(node, &before, Cause::Report, now);
@@ -91,12 +83,7 @@ pub(crate) fn handle_stale_epoch(node: &mut Node, shard: Shard, now: Now) {
 
 /// Handles a new connection to the node `other`. Resends the unacknowledged stanzas for the shards that `other` owns,
 /// and retries the configuration changes that are waiting to be forwarded.
-pub(crate) fn handle_connected(node: &mut Node, other: Incarnation, release: Release, now: Now) {
-    match release {
-        Release::Current => node.cluster.older.remove(&other),
-        Release::Older => node.cluster.older.insert(other),
-    };
-    config::update_older_nodes(node, now);
+pub(crate) fn handle_connected(node: &mut Node, other: Incarnation, now: Now) {
     node.cluster.add_session(other, &mut node.requests);
     // A restarted node takes over its predecessor's rooms, and pings their domains, before it has any connection.
     node.egress.repeat_opening_pings(now);

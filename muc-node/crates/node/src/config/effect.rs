@@ -220,14 +220,6 @@ pub(crate) fn set_blocklists(node: &mut Node, lists: Arc<Blocklists>, now: Now) 
     node.host.set_site(&node.config.site, now);
 }
 
-/// Tells the rooms when the first node of an older release has joined the cluster, or the last one has left it.
-pub(crate) fn update_older_nodes(node: &mut Node, now: Now) {
-    if node.config.site.has_older_nodes != node.cluster.has_older_nodes() {
-        Arc::make_mut(&mut node.config.site).has_older_nodes = node.cluster.has_older_nodes();
-        node.host.set_site(&node.config.site, now);
-    }
-}
-
 /// Tells the rooms when a recovery has begun or ended.
 pub(crate) fn update_recovery(node: &mut Node, now: Now) {
     if node.config.resolve_recovery(&mut node.recovery, now) {

@@ -41,7 +41,7 @@ pub use calls::Outcome;
 pub(crate) use effect::{
     apply_committed_change, declaration, finish_refresh, handle_committed, handle_declaration_read,
     handle_write_failure, set_bans, set_bearer, set_blocklists, set_expiry_pause, set_groups, set_people, set_standbys,
-    update_older_nodes, update_recovery,
+    update_recovery,
 };
 pub(crate) use protocols::set_protocol;
 pub(crate) use report::local_reports;
@@ -271,7 +271,6 @@ impl ConfigState {
             blocklists: self.site.blocklists.clone(),
             people: self.site.people.clone(),
             protocols: self.site.protocols.clone(),
-            has_older_nodes: self.site.has_older_nodes,
             expiry_paused_at: self.site.expiry_paused_at,
             ..site
         });
@@ -308,13 +307,8 @@ fn build_site(
         has_push: service.and_then(|service| service.clients.as_ref()).is_some_and(|it| it.notifications.is_enabled()),
         // A service without direct clients has no groups. Otherwise they arrive as `Input::Groups`.
         groups: service.filter(|service| service.clients.is_none()).map(|_| Arc::default()),
-        blocklists: None,
-        people: Arc::default(),
-        protocols: BTreeMap::new(),
         files: service.and_then(|service| service.files.clone()),
         file_key,
-        has_older_nodes: false,
-        expiry_paused_at: None,
-        recovery: None,
+        ..Site::default()
     }
 }

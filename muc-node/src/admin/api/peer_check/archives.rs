@@ -97,6 +97,6 @@ fn verdict(peer: &PeerConfig, archives: Archives, repaired: u64) -> Verdict {
     } else if peer.is_equal {
         (Untested, "check the equal site to which the rooms are joined".to_owned())
     } else {
-        (Untested, "no room is audited. That needs a joined room, and release 0.4.0 on both sites".to_owned())
+        (Untested, "no room is audited. That needs a joined room of another Warren site".to_owned())
     }
 }

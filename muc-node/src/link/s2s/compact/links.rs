@@ -98,7 +98,7 @@ impl Links {
                 PeerLinkEvent::Message(from, proto::PeerLink { domain, what: Some(what) }) => {
                     self.relay.on_message(&domain, from, cluster.me(), wire::decode(what), now);
                 }
-                // A later release may add kinds of message.
+                // Protobuf ignores a kind of message that it does not know.
                 PeerLinkEvent::Message(..) => {}
             }
         }

@@ -69,11 +69,6 @@ impl Timer {
         self.connect_time
     }
 
-    /// The time since the start of the TCP handshake.
-    pub fn elapsed(&self) -> Duration {
-        self.connect_time + self.connected_at.elapsed()
-    }
-
     pub fn round_trip(&self) -> Option<Duration> {
         self.round_trip
     }

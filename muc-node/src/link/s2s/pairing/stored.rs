@@ -8,7 +8,7 @@ use std::num::NonZeroU32;
 
 use anyhow::Context;
 use warren_model::{NamedStandby, Secret};
-use warren_pairing::{Declared, Identity, IdentityError, Ledger, Message, Standing, Trust, sha256};
+use warren_pairing::{Declared, Identity, IdentityError, Ledger, Message, Trust, sha256};
 use warren_store::accounts::{AccountStore, PairedPeer, Snapshot, Transaction};
 
 use crate::store::StoreUrl;
@@ -116,15 +116,8 @@ impl<T> Draft<T> {
         self.after.trust.key_of(&row.domain, &row.pairing)
     }
 
-    fn is_code_spent(&self, row: &PairedPeer) -> bool {
-        let standing = self.after.trust.standing(&row.domain, &row.pairing, clock::wall());
-        matches!(standing, Standing::Paired | Standing::Revoked)
-    }
-
     fn outdated_rows(&self) -> impl Iterator<Item = &PairedPeer> {
-        self.rows.iter().filter(|row| {
-            row.has_stale_key || row.key != self.key_of(row) || !row.is_code_used && self.is_code_spent(row)
-        })
+        self.rows.iter().filter(|row| row.has_stale_key || row.key != self.key_of(row))
     }
 
     fn save(&self, write: &mut Transaction<'_>) -> anyhow::Result<()> {
@@ -134,9 +127,6 @@ impl<T> Draft<T> {
         write.put_pairing_state(&self.after.trust.ledger.encode_to_vec())?;
         for row in self.outdated_rows() {
             write.put_peer_key(row, self.key_of(row))?;
-            if self.is_code_spent(row) {
-                write.mark_code_used(&row.pairing.code)?;
-            }
         }
         Ok(())
     }
