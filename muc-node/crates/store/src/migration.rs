@@ -108,6 +108,11 @@ pub const FORGET_DEFAULTS: Step = Step::new(
         WHERE kind <> 2 AND (body NOT LIKE '%"max_bytes":false%' OR body LIKE '%"claim":"Reservation"%')"#,
 );
 
+pub const STORE_SHARES: Step = Step::new(
+    "add the shares of a store that fills up",
+    "CREATE TABLE IF NOT EXISTS store_share (name text PRIMARY KEY, bytes int8 NOT NULL)",
+);
+
 /// Expands to the step that makes a node load each room with hidden messages, which then deletes their text.
 ///
 /// `$is_hidden` tests whether `payload`, in CBOR, has the key `retracted` and lacks an empty `content`. `$empty` is an

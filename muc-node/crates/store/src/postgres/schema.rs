@@ -92,6 +92,7 @@ const STEPS: &[Step] = &[
         crate::sql::tombstone::reservation!("ADD COLUMN IF NOT EXISTS", "bool"),
     )
     .with_shims(&[crate::sql::tombstone::RESERVATION_SHIM]),
+    migration::STORE_SHARES,
 ];
 
 fn latest_schema() -> u32 {

@@ -77,6 +77,7 @@ const STEPS: &[Step] = &[
     Step::new("index all affiliations by user", crate::accounts::memberships::INDEX),
     Step::new("reserve the addresses of private rooms", crate::sql::tombstone::reservation!("ADD COLUMN", "INTEGER"))
         .with_shims(&[crate::sql::tombstone::RESERVATION_SHIM]),
+    migration::STORE_SHARES,
 ];
 
 /// Returns the schema version after all `STEPS`.
