@@ -102,7 +102,7 @@ pub enum AccountRequest {
     Release {
         /// The deleted account.
         user: String,
-        /// Whether to proceed although another site may still list it as a member.
+        /// Whether to proceed although rooms have its messages, or another site may still list it as a member.
         force: bool,
     },
     /// Lists an account's app passwords, one `AppPassword` each.

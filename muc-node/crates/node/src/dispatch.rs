@@ -55,6 +55,7 @@ impl Node {
             Input::Standbys(standbys) => config::set_standbys(self, standbys, now),
             Input::ExpiryPause(paused_at) => config::set_expiry_pause(self, paused_at, now),
             Input::StoreSpace { space, written } => self.host.capacity_mut().set_measured(space, written),
+            Input::StoreShares(stored) => self.host.capacity_mut().merge_shares(stored),
             Input::Accounts(names) => people::set_accounts(self, names, now),
             Input::StoredLists(lists) => people::set_stored(self, lists, now),
             Input::Fleet(view) => {

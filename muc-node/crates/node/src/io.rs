@@ -140,6 +140,8 @@ pub enum Input {
         /// The value of [`crate::Node::written_bytes`] whose writes the measurement includes.
         written: u64,
     },
+    /// The [`crate::Node::store_shares`] that earlier processes and other nodes have stored.
+    StoreShares(std::collections::BTreeMap<Box<str>, u64>),
     /// The state of the whole site. The caller passes it to the leader every few seconds, which also drives the timers of
     /// the reports.
     Fleet(Box<crate::fleet::View>),

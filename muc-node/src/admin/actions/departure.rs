@@ -16,7 +16,7 @@ use super::counted;
 use super::execute::in_room;
 use crate::accounts::ReservedName;
 use crate::admin::api::Context;
-use crate::store::queries::{load_room, rooms};
+use crate::store::queries::{has_messages_of, load_room, rooms};
 
 /// How long `account release` waits for other sites. The rooms keep asking after it has ended.
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -36,6 +36,15 @@ pub(crate) async fn delete(context: &Arc<Context>, name: &str) -> Result<String,
 pub(crate) async fn release(context: &Arc<Context>, name: &str, force: bool) -> Result<String, Error> {
     let accounts = context.accounts()?;
     let ReservedName { jid: user, is_checked } = accounts.reserved_name(name).await?;
+    let authored = rooms_with_messages(context, &user).await?;
+    if authored > 0 && !force {
+        let message = format!(
+            "the name stays reserved, because a new account would count as the author of its messages in {}: run \
+             `erase {user}` first, or add --force if the same person returns",
+            counted(authored, "room")
+        );
+        return Err(Error::new(ErrorKind::Invalid, message));
+    }
     // The deletion may have been interrupted, or somebody may have added the address to a room since.
     if !is_checked {
         end_memberships(context, &user).await?;
@@ -62,6 +71,16 @@ pub(crate) async fn release(context: &Arc<Context>, name: &str, force: bool) -> 
     accounts.release(&user).await?;
     let unconfirmed = if waiting.is_empty() { String::new() } else { format!(", and its memberships on {sites}") };
     Ok(format!("Released the name {user}. A new account of that name gets what manifests grant to it{unconfirmed}."))
+}
+
+async fn rooms_with_messages(context: &Context, user: &BareJid) -> Result<u64, Error> {
+    let domain = context.domain()?.to_owned();
+    let mut count = 0;
+    for room in context.read(move |store| rooms(store, &domain)).await? {
+        let user = user.clone();
+        count += u64::from(context.read(move |store| has_messages_of(store, room.id, &user)).await?);
+    }
+    Ok(count)
 }
 
 /// Returns the number of rooms that had `user` as a member.

@@ -92,7 +92,7 @@ pub enum AccountCommand {
     Release {
         #[command(flatten)]
         user: UserArgs,
-        /// Proceed although another site has not confirmed that the memberships have ended
+        /// Let a new account have the old one's messages, and its memberships on sites that have not confirmed
         #[arg(long)]
         force: bool,
     },
