@@ -129,6 +129,8 @@ test("an owner sets the topic and a password, silences, removes and bans, and de
   await dave.waitFor(".entrance", "You are banned");
   await alice.page.keyboard.press("Escape");
   await alice.choose("Delete the room");
+  await alice.waitFor("dialog", "its copies on other sites");
+  await inspect(alice, "delete-room");
   await alice.submitDialog();
   await alice.waitForNo(".sidebar a", "Managed");
   await dave.press(".entrance button");
