@@ -4,6 +4,7 @@ use warren_testkit::direct::DirectClient;
 
 use super::client::{connect_session, http, submit};
 use super::site::{ROOM, WebSite};
+use crate::deleted_accounts::create_private_room;
 
 /// Returns the path of a new link.
 async fn create_link(site: &WebSite, room: &str) -> String {
@@ -44,4 +45,31 @@ async fn link_for_a_declared_room_works_before_and_after_its_first_use() {
         assert!(presence.contains("affiliation='member'"), "{presence}");
         guests.push(guest);
     }
+}
+
+#[tokio::test]
+async fn removing_or_banning_a_guest_closes_the_link_but_keeps_its_other_guests() {
+    const MEETING: &str = "meeting@rooms.example.test";
+    let site = WebSite::on_loopback("guests: Invited").await;
+    let mut ann = site.occupant().await;
+    create_private_room(&mut ann, MEETING).await.unwrap();
+    let other_link = create_link(&site, MEETING).await;
+    for is_ban in [false, true] {
+        let link = create_link(&site, MEETING).await;
+        let mut removed = redeem(&site, &link).await;
+        let mut other = redeem(&site, &link).await;
+        removed.join(MEETING, "Rude").await.unwrap();
+        let item = if is_ban {
+            format!("<item jid='{}' affiliation='outcast'/>", removed.bare())
+        } else {
+            "<item nick='Rude' role='none'/>".to_owned()
+        };
+        let request = format!("<query xmlns='http://jabber.org/protocol/muc#admin'>{item}</query>");
+        ann.ask("set", Some(MEETING), &request).await;
+        removed.skip_to("unavailable").await;
+        assert_eq!(http(site.addr, &format!("GET {link}"), &[], "").await.status, 404);
+        ann.skip_to("guest-link-closed").await;
+        other.join(MEETING, &format!("Polite {is_ban}")).await.unwrap();
+    }
+    redeem(&site, &other_link).await.join(MEETING, "Late").await.unwrap();
 }
