@@ -238,7 +238,6 @@ export default {
     "recipient-refused": "Ihre letzten Nachrichten wurden nicht zugestellt",
     "conversation-ended": "Diese Unterhaltung ist beendet, und Ihre letzten Nachrichten kamen vielleicht nicht an",
     "conversation-moved": "Ihre Nachrichten wurden in einer neuen Unterhaltung gesendet",
-    "file-link-only": "Ihre Datei wurde nur als befristeter Link gesendet",
     "file-in-other-room": "Ihre Datei gehört zu einem anderen Raum: Laden Sie sie hier erneut hoch",
     "file-gone": "Ihre Datei ist abgelaufen oder wurde gelöscht: Laden Sie sie erneut hoch",
   },
@@ -273,8 +272,6 @@ export default {
     "conversation-ended":
       "Das Konto existiert nicht, oder ein Standort unterwegs lehnt die Unterhaltung ab. Prüfen Sie die Adresse und beginnen Sie eine neue.",
     "conversation-moved": "Diese war an einem anderen Standort schon beendet.",
-    "file-link-only":
-      "Damit sie erhalten bleibt, senden Sie sie in einem Raum oder einer Unterhaltung, mit höchstens 16 Dateien pro Nachricht.",
     "file-in-other-room":
       "Sie wird mit der dortigen Nachricht gelöscht und lässt sich für die Leute hier vielleicht nicht öffnen.",
   },

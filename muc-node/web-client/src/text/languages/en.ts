@@ -221,7 +221,6 @@ const texts = {
     "recipient-refused": "Your latest messages were not delivered",
     "conversation-ended": "This conversation has ended, and your latest messages may not have arrived",
     "conversation-moved": "Your messages were sent in a new conversation",
-    "file-link-only": "Your file was sent only as a link, which will expire",
     "file-in-other-room": "Your file belongs to another room: upload it again to share it here",
     "file-gone": "Your file has expired or was deleted: upload it again",
   },
@@ -254,7 +253,6 @@ const texts = {
     "conversation-ended":
       "The account does not exist, or a site on the way refuses the conversation. Check the address, and start a new one.",
     "conversation-moved": "This one had already ended on another site.",
-    "file-link-only": "To keep it, post it in a room or a conversation, with at most 16 files in a message.",
     "file-in-other-room": "It will be deleted with the message there, and may not open for the people here.",
   },
   edited: "(edited)",

@@ -237,7 +237,6 @@ export default {
     "recipient-refused": "Tus últimos mensajes no se entregaron",
     "conversation-ended": "Esta conversación terminó y puede que tus últimos mensajes no hayan llegado",
     "conversation-moved": "Tus mensajes se enviaron en una conversación nueva",
-    "file-link-only": "Tu archivo se envió solo como un enlace que caducará",
     "file-in-other-room": "Tu archivo pertenece a otra sala: vuelve a subirlo para compartirlo aquí",
     "file-gone": "Tu archivo caducó o se eliminó: vuelve a subirlo",
   },
@@ -270,8 +269,6 @@ export default {
     "conversation-ended":
       "La cuenta no existe o una sede del trayecto rechaza la conversación. Comprueba la dirección e inicia otra.",
     "conversation-moved": "Esta ya había terminado en otra sede.",
-    "file-link-only":
-      "Para conservarlo, envíalo en una sala o una conversación, con un máximo de 16 archivos por mensaje.",
     "file-in-other-room": "Se eliminará con el mensaje de esa sala y puede que aquí no se pueda abrir.",
   },
   edited: "(editado)",

@@ -238,7 +238,6 @@ export default {
     "recipient-refused": "Vos derniers messages n’ont pas été remis",
     "conversation-ended": "Cette conversation est terminée et vos derniers messages ne sont peut-être pas arrivés",
     "conversation-moved": "Vos messages ont été envoyés dans une nouvelle conversation",
-    "file-link-only": "Votre fichier n’a été envoyé que sous forme de lien temporaire",
     "file-in-other-room": "Votre fichier appartient à un autre salon : joignez-le de nouveau ici",
     "file-gone": "Votre fichier a expiré ou a été supprimé : joignez-le de nouveau",
   },
@@ -271,8 +270,6 @@ export default {
     "conversation-ended":
       "Le compte n’existe pas, ou un site sur le trajet refuse la conversation. Vérifiez l’adresse et recommencez.",
     "conversation-moved": "Celle-ci était déjà terminée sur un autre site.",
-    "file-link-only":
-      "Pour le conserver, envoyez-le dans un salon ou une conversation, avec 16 fichiers au plus par message.",
     "file-in-other-room":
       "Il sera supprimé avec le message d’origine et pourrait ne pas s’ouvrir pour les personnes d’ici.",
   },
