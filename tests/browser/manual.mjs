@@ -28,8 +28,7 @@ for (const file of files.filter((name) => name.endsWith(".html"))) {
     }
   }
 }
-// docs/operator.md only points to another page.
-for (const file of files.filter((name) => /^docs.*\.md$/.test(name) && name !== "docs/operator.md")) {
+for (const file of files.filter((name) => /^docs.*\.md$/.test(name))) {
   if (!files.includes(file.replace(/md$/, "html"))) problems.push(`docs/README.md does not list ${file}`);
 }
 
