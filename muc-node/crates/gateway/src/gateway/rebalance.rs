@@ -18,7 +18,7 @@ impl Gateway {
             return 0;
         }
         let mut candidates = Vec::new();
-        for (index, stream) in &self.streams {
+        for (_, stream) in &self.streams {
             let Some(slot) = stream.session else { continue };
             let Some(session) = self.sessions.get_mut(slot) else { continue };
             let is_idle = now >= stream.used_at + MIN_IDLE_TIME && session.is_settled() && session.unsent_bytes() == 0;
