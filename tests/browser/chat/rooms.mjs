@@ -52,7 +52,7 @@ test("a private room is listed only for its members", async () => {
   await dave.waitFor(".entrance", "This room is private");
   await dave.press(".sidebar a", "Browse rooms");
   await dave.waitFor(".directory li", "Staff");
-  assert.doesNotMatch((await dave.texts("body")).join(), /TakeOver/);
+  assert.doesNotMatch((await dave.texts("body")).join(), /TakeOver|On call/);
 
   const owner = await bot("alice");
   await owner.exchange(

@@ -130,6 +130,10 @@ stories! {
     user_text {
         direction_overrides_have_no_effect,
     }
+    versions {
+        deleting_an_edit_deletes_the_first_version,
+        moderating_an_edit_removes_the_first_version,
+    }
     working_day {
         new_user_gets_through_a_working_day,
     }
