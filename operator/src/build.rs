@@ -13,11 +13,12 @@ use kube::core::error_boundary::InvalidObject;
 use kube::{Resource, ResourceExt};
 use warren_crds::status::LinkDirection;
 use warren_crds::validate::{room_grants, service_grants};
-use warren_crds::{FederatedRoom, MucService, Reason, Validated};
+use warren_crds::{FederatedRoom, MucService, Validated};
 use warren_model::grants::{Grants, ServiceGrants};
 use warren_model::{Body, Generation, Object, ObjectKind, ObjectName};
 
 use crate::dereference::{Pem, Snapshot, room_secrets};
+use crate::reason::{Reason, Validation};
 use crate::validate::{Findings, Refusal, sanitise_message};
 use crate::webhooks::{self, WebhookSecret};
 use crate::workload::{Child, PodDefaults, SecretHashes, certificate_name, children, selector_text};
@@ -60,6 +61,13 @@ pub enum Verdict {
     Refused(Refusal),
     /// The object cannot be validated yet, because it depends on a Secret that the operator has not read.
     Waiting,
+}
+
+impl Verdict {
+    /// Whether the validator has refused the object for `reason`.
+    pub fn is_refused_as(&self, reason: Validation) -> bool {
+        matches!(self, Self::Refused(refusal) if refusal.reason == Reason::Invalid(reason))
+    }
 }
 
 /// The part of an [`Item`] that is specific to its kind.
@@ -213,8 +221,7 @@ pub fn build_rooms<'a>(
         let service = snapshot.services_in(&key.0).iter().find(|service| service_key(service.meta()) == key);
         let claim = claim(&item.name);
         // The status of a refused room must not show which peers exist.
-        let is_permitted = claim.is_some()
-            && !matches!(&item.verdict, Verdict::Refused(refusal) if refusal.reason == Reason::NotPermitted.as_str());
+        let is_permitted = claim.is_some() && !item.verdict.is_refused_as(Validation::NotPermitted);
         let web = claim.map(|(address, _)| address).zip(service.and_then(warren_crds::validate::public_url));
         let webhook_secrets = match &web {
             Some((address, base)) if is_permitted && !item.paused => webhooks::secrets(room, address, base),
@@ -241,7 +248,7 @@ pub fn build_rooms<'a>(
 /// Builds the item of an object that failed to deserialise.
 pub fn unreadable_item(name: ObjectName, invalid: &InvalidObject) -> Item {
     let message = format!("cannot parse the object: {}; correct it, or upgrade the operator", invalid.error);
-    let refusal = Refusal { reason: Reason::InvalidObject.to_string(), message: sanitise_message(&message) };
+    let refusal = Refusal { reason: Reason::Invalid(Validation::InvalidObject), message: sanitise_message(&message) };
     let details = match name.kind {
         ObjectKind::FederatedRoom => Details::Room {
             jid: None,
@@ -267,7 +274,7 @@ fn services_in(snapshot: &Snapshot, namespace: &str) -> impl Iterator<Item = Ser
 fn missing_tls_secret(service: &MucService) -> Refusal {
     let secret = service.spec.tls.as_ref().map(|t| t.secret_name.as_str()).unwrap_or_default();
     Refusal {
-        reason: Reason::SecretNotFound.to_string(),
+        reason: Reason::Invalid(Validation::SecretNotFound),
         message: format!(
             "spec.tls.secretName: there is no Secret {secret:?} with tls.crt, tls.key and ca.crt; create it, \
              for example with a cert-manager Certificate"

@@ -2,6 +2,7 @@
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 
+use crate::reason::Reason;
 use crate::validate::sanitise_message;
 
 /// The status of a condition.
@@ -25,131 +26,45 @@ impl ConditionStatus {
     }
 }
 
-/// The condition types and reasons that the operator writes, in addition to `warren_crds::Reason`. They are part of the
-/// public API.
+/// The condition types that the operator writes. They are part of the public API.
 pub mod names {
-    macro_rules! names {
-        ($($(#[$doc:meta])* $name:ident = $text:literal;)*) => {
-            $($(#[$doc])* pub const $name: &str = $text;)*
-            /// All types and reasons in this module.
-            pub const ALL: &[&str] = &[$($text),*];
-        };
-    }
-    /// The reasons that occur during a normal startup.
-    pub const STARTUP_REASONS: [&str; 6] =
-        [AWAITING_NODES, AWAITING_DATABASE, AWAITING_ACK, AWAITING_SECRET, NOT_CONNECTED, NO_OWNER];
-    names! {
-        /// Type: the spec is valid.
-        ACCEPTED = "Accepted";
-        /// Type: the pods have durably stored the object's configuration.
-        PROGRAMMED = "Programmed";
-        /// Type, for rooms: a pod hosts the room.
-        HOSTED = "Hosted";
-        /// Type, for rooms: the room's connections to rooms on other sites are healthy.
-        FEDERATED = "Federated";
-        /// Type, for services: the pods respond and are connected to the XMPP network.
-        AVAILABLE = "Available";
-        /// Type, for services and peers: the operator or the nodes report a problem. Unlike the other types, `True` indicates a problem.
-        DEGRADED = "Degraded";
-        /// Type: summarises the other conditions.
-        READY = "Ready";
-        /// Type: the latest spec is not in effect yet. Absent otherwise.
-        RECONCILING = "Reconciling";
-        /// Type: the latest spec will not take effect until an administrator acts. Absent otherwise.
-        STALLED = "Stalled";
-        /// Type: the object has the annotation `warren.chat/paused`.
-        PAUSED = "Paused";
-        /// Type, for rooms: the room has owners that its spec does not list. It does not affect `Ready`.
-        UNDECLARED_OWNERS = "UndeclaredOwners";
-        /// No pod is reachable.
-        AWAITING_NODES = "AwaitingNodes";
-        /// A pod is running, but cannot reach its database.
-        AWAITING_DATABASE = "AwaitingDatabase";
-        /// The pods have another protocol number than the operator, which therefore sends them nothing.
-        PROTOCOL_MISMATCH = "ProtocolMismatch";
-        /// The pods have not acknowledged the object yet.
-        AWAITING_ACK = "AwaitingAck";
-        /// The pods rejected the object.
-        NODE_REJECTED = "NodeRejected";
-        /// A Secret has not been read yet.
-        AWAITING_SECRET = "AwaitingSecret";
-        /// The MucService needs to create a Kubernetes object, but an object with that name exists and has another
-        /// owner.
-        FOREIGN_OBJECT = "ForeignObject";
-        /// A pod hosts the room.
-        OWNED = "Owned";
-        /// No pod is known to host the room. Either no pod has responded for a minute, or no pod has received the room
-        /// yet.
-        NO_OWNER = "NoOwner";
-        /// The room is connected to all of its peers.
-        ALL_PEERS_JOINED = "AllPeersJoined";
-        /// The room is not connected to a peer's room, and need not be. The room that opens the connection does so only
-        /// while it has occupants.
-        PEERINGS_IDLE = "PeeringsIdle";
-        /// Some equal sites do not take part. Their clusters are down, or do not declare the room in this namespace.
-        SITES_ABSENT = "SitesAbsent";
-        /// The room is shared with no peer.
-        NOT_FEDERATED = "NotFederated";
-        /// A connection to a peer's room is still being established, or the peer is not responding.
-        PEERS_PENDING = "PeersPending";
-        /// A required peer is unreachable.
-        REQUIRED_PEER_UNREACHABLE = "RequiredPeerUnreachable";
-        /// A peer that is not required is unreachable.
-        OPTIONAL_PEER_UNREACHABLE = "OptionalPeerUnreachable";
-        /// A peer refused the room's join, or the room refused the peer's.
-        PEER_REJECTED = "PeerRejected";
-        /// The pods respond and are connected to the XMPP network.
-        CONNECTED = "Connected";
-        /// The pods respond, but none is connected to the XMPP server.
-        NOT_CONNECTED = "NotConnected";
-        /// The service or peer is not degraded.
-        AS_EXPECTED = "AsExpected";
-        /// The latest spec of a service is invalid, or the pods have rejected it.
-        SPEC_REFUSED = "SpecRefused";
-        /// The pods of a service use another store than before, such as an empty database.
-        STORE_REPLACED = "StoreReplaced";
-        /// The service waits to upgrade its pods to a new Warren release until other services have finished upgrading.
-        AWAITING_TURN = "AwaitingTurn";
-        /// An API request failed for one of the Kubernetes objects that the service owns, such as its Deployment.
-        APPLY_FAILED = "ApplyFailed";
-        /// The annotation `warren.chat/paused` is set.
-        PAUSED_BY_ANNOTATION = "PausedByAnnotation";
-        /// The room has owners who were appointed over XMPP instead of in the spec, for example before the
-        /// FederatedRoom was created.
-        OWNERS_KEPT = "OwnersKept";
-        /// A quota or an admission controller has refused the pods.
-        PODS_REFUSED = "PodsRefused";
-        /// The pods have not become ready within the progress deadline.
-        PODS_NOT_READY = "PodsNotReady";
-        /// No Kubernetes node can run a pod.
-        UNSCHEDULABLE = "Unschedulable";
-        /// A pod's image cannot be pulled.
-        IMAGE_PULL_FAILED = "ImagePullFailed";
-        /// A pod refers to a missing object.
-        POD_CONFIG_INVALID = "PodConfigInvalid";
-        /// The pods exit after they have started.
-        PODS_END = "PodsEnd";
-        /// A pod is missing, outdated or not ready.
-        ROLLING_OUT = "RollingOut";
-        /// The MucService of a room or a peer exists, but is refused.
-        SERVICE_INVALID = "ServiceInvalid";
-        /// A FederationPeer that the room names exists, but is refused.
-        PEER_INVALID = "PeerInvalid";
-        /// No operator has reconciled the object. The CRDs set this reason as a default.
-        PENDING = "Pending";
-        /// Event: a peer has joined the room.
-        PEER_JOINED = "PeerJoined";
-        /// Event: a peer of the room has become unreachable.
-        PEER_LOST = "PeerLost";
-        /// Event: the spec names another database or volume.
-        DATABASE_CHANGED = "DatabaseChanged";
-        /// Event: an accepted object has new warnings.
-        VALIDATION_WARNING = "ValidationWarning";
-    }
+    /// The spec is valid.
+    pub const ACCEPTED: &str = "Accepted";
+    /// The pods have durably stored the object's configuration.
+    pub const PROGRAMMED: &str = "Programmed";
+    /// For rooms: a pod hosts the room.
+    pub const HOSTED: &str = "Hosted";
+    /// For rooms: the room's connections to rooms on other sites are healthy.
+    pub const FEDERATED: &str = "Federated";
+    /// For services: the pods respond and are connected to the XMPP network.
+    pub const AVAILABLE: &str = "Available";
+    /// For services and peers: the operator or the nodes report a problem. Unlike the other types, `True` indicates a problem.
+    pub const DEGRADED: &str = "Degraded";
+    /// Summarises the other conditions.
+    pub const READY: &str = "Ready";
+    /// The latest spec is not in effect yet. Absent otherwise.
+    pub const RECONCILING: &str = "Reconciling";
+    /// The latest spec will not take effect until an administrator acts. Absent otherwise.
+    pub const STALLED: &str = "Stalled";
+    /// The object has the annotation `warren.chat/paused`.
+    pub const PAUSED: &str = "Paused";
+    /// For rooms: the room has owners that its spec does not list. It does not affect `Ready`.
+    pub const UNDECLARED_OWNERS: &str = "UndeclaredOwners";
 }
 
 /// Adds or updates a condition. The transition time is preserved unless the status changes.
 pub fn set(
+    conditions: &mut Vec<Condition>,
+    type_: &str,
+    (status, reason, message): (ConditionStatus, Reason, &str),
+    generation: i64,
+    now: &Time,
+) {
+    set_text(conditions, type_, (status, reason.as_str(), message), generation, now);
+}
+
+/// Like [`set`], for a reason that is copied from a node or from another condition.
+pub fn set_text(
     conditions: &mut Vec<Condition>,
     type_: &str,
     (status, reason, message): (ConditionStatus, &str, &str),
@@ -193,12 +108,12 @@ pub fn summarise(conditions: &mut Vec<Condition>, order: &[&str], generation: i6
         None => {
             let degraded = get(conditions, names::DEGRADED).filter(|degraded| degraded.status == "True");
             let message = degraded.map(|degraded| format!("{}: {}", degraded.reason, degraded.message));
-            let ready = (ConditionStatus::True, names::READY, message.as_deref().unwrap_or_default());
-            set(conditions, names::READY, ready, generation, now);
+            let ready = (ConditionStatus::True, Reason::Ready.as_str(), message.as_deref().unwrap_or_default());
+            set_text(conditions, names::READY, ready, generation, now);
         }
         Some(first) => {
             let status = if first.status == "Unknown" { ConditionStatus::Unknown } else { ConditionStatus::False };
-            set(conditions, names::READY, (status, &first.reason, &first.message), generation, now);
+            set_text(conditions, names::READY, (status, &first.reason, &first.message), generation, now);
         }
     }
 }
@@ -208,7 +123,6 @@ mod tests {
     use super::*;
     use k8s_openapi::jiff::Timestamp;
     use std::collections::BTreeSet;
-    use warren_crds::Reason;
 
     fn time(seconds: i64) -> Time {
         Time(Timestamp::from_second(seconds).unwrap())
@@ -217,13 +131,13 @@ mod tests {
     #[test]
     fn transition_time_changes_only_with_the_status() {
         let mut all = Vec::new();
-        set(&mut all, "A", (ConditionStatus::False, "X", "one"), 1, &time(1));
-        set(&mut all, "A", (ConditionStatus::False, "Y", "two"), 2, &time(2));
+        set_text(&mut all, "A", (ConditionStatus::False, "X", "one"), 1, &time(1));
+        set_text(&mut all, "A", (ConditionStatus::False, "Y", "two"), 2, &time(2));
         assert_eq!((all[0].last_transition_time.clone(), all[0].reason.as_str()), (time(1), "Y"));
         let before = all.clone();
-        set(&mut all, "A", (ConditionStatus::False, "Y", "two"), 2, &time(3600));
+        set_text(&mut all, "A", (ConditionStatus::False, "Y", "two"), 2, &time(3600));
         assert_eq!(all, before, "setting an identical condition changes nothing");
-        set(&mut all, "A", (ConditionStatus::True, "Z", ""), 2, &time(9));
+        set_text(&mut all, "A", (ConditionStatus::True, "Z", ""), 2, &time(9));
         assert_eq!(all[0].last_transition_time, time(9));
         assert!(is_true(&all, "A", 2) && !is_true(&all, "A", 3));
     }
@@ -231,9 +145,9 @@ mod tests {
     #[test]
     fn ready_copies_the_first_failing_condition() {
         let mut all = Vec::new();
-        set(&mut all, "A", (ConditionStatus::True, "Fine", ""), 1, &time(1));
-        set(&mut all, "B", (ConditionStatus::Unknown, "Who", "knows"), 1, &time(1));
-        set(&mut all, "C", (ConditionStatus::False, "Bad", "no"), 1, &time(1));
+        set_text(&mut all, "A", (ConditionStatus::True, "Fine", ""), 1, &time(1));
+        set_text(&mut all, "B", (ConditionStatus::Unknown, "Who", "knows"), 1, &time(1));
+        set_text(&mut all, "C", (ConditionStatus::False, "Bad", "no"), 1, &time(1));
         summarise(&mut all, &["A", "B", "C"], 1, &time(1));
         let ready = get(&all, "Ready").unwrap();
         assert_eq!((ready.status.as_str(), ready.reason.as_str(), ready.message.as_str()), ("Unknown", "Who", "knows"));
@@ -243,12 +157,13 @@ mod tests {
 
     #[test]
     fn manual_lists_exactly_the_types_and_reasons_of_the_code() {
-        const ONLY_IN_FILES: [Reason; 4] =
-            [Reason::UnknownField, Reason::UnknownKind, Reason::DuplicateObject, Reason::UnreadableManifest];
+        use names::*;
+        const ONLY_IN_FILES: [&str; 4] = ["UnknownField", "UnknownKind", "DuplicateObject", "UnreadableManifest"];
         const WARNINGS: [&str; 4] = ["NotRead", "Deprecated", "NeverMatches", "WeakPassword"];
-        let refusals =
-            Reason::ALL.into_iter().filter(|it| !ONLY_IN_FILES.contains(it) && !WARNINGS.contains(&it.as_str()));
-        let known: BTreeSet<_> = refusals.map(Reason::as_str).chain(names::ALL.iter().copied()).collect();
+        let types = [HOSTED, FEDERATED, AVAILABLE, DEGRADED, RECONCILING, STALLED, PAUSED, UNDECLARED_OWNERS];
+        let reasons =
+            Reason::all().map(Reason::as_str).filter(|it| !ONLY_IN_FILES.contains(it) && !WARNINGS.contains(it));
+        let known: BTreeSet<_> = reasons.chain(types).collect();
         let defined = names_in_table(include_str!("../../docs/reference/operator.md"), "| Condition | Reason |");
         let differing: Vec<_> = known.symmetric_difference(&defined).collect();
         assert!(differing.is_empty(), "docs/reference/operator.md and the code differ in {differing:?}");
@@ -262,12 +177,5 @@ mod tests {
         let rows = page[page.find(header).unwrap()..].lines().take_while(|row| row.starts_with('|'));
         let quoted = rows.flat_map(|row| row.rsplit_once(" | ").unwrap().0.split('`').skip(1).step_by(2));
         quoted.filter(|word| word.chars().all(char::is_alphanumeric)).collect()
-    }
-
-    #[test]
-    fn names_are_valid_kubernetes_reasons() {
-        for name in names::ALL {
-            assert!(name.chars().all(char::is_alphanumeric) && name.starts_with(char::is_uppercase), "{name}");
-        }
     }
 }

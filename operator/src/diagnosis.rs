@@ -8,16 +8,15 @@ use std::borrow::Borrow;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
 use kube::ResourceExt;
-use warren_crds::Reason;
 
-use crate::conditions::names as n;
+use crate::reason::{Reason, Validation};
 use crate::validate::sanitise_message;
 
 /// A problem that prevents pods from running.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PodFailure {
     /// The reason for a status condition.
-    pub reason: &'static str,
+    pub reason: Reason,
     /// The message for a status condition.
     pub message: String,
 }
@@ -32,7 +31,7 @@ pub fn diagnose<P: Borrow<Pod>>(deployment: Option<&Deployment>, pods: &[P]) -> 
         let message = refused.message.as_deref().unwrap_or_default();
         let remedy = "raise the quota, reduce spec.resources, or relax the admission policy";
         let message = format!("cannot create pods; {remedy}: {}", sanitise_message(message));
-        return Some(PodFailure { reason: n::PODS_REFUSED, message });
+        return Some(PodFailure { reason: Reason::PodsRefused, message });
     }
     let mut pods: Vec<&Pod> = pods.iter().map(Borrow::<Pod>::borrow).collect();
     pods.retain(|pod| pod.metadata.deletion_timestamp.is_none());
@@ -41,7 +40,7 @@ pub fn diagnose<P: Borrow<Pod>>(deployment: Option<&Deployment>, pods: &[P]) -> 
     let message = "the new pods are running but not ready; check their logs";
     pods.into_iter()
         .find_map(diagnose_pod)
-        .or(deadline_exceeded.then(|| PodFailure { reason: n::PODS_NOT_READY, message: message.to_owned() }))
+        .or(deadline_exceeded.then(|| PodFailure { reason: Reason::PodsNotReady, message: message.to_owned() }))
 }
 
 fn diagnose_pod(pod: &Pod) -> Option<PodFailure> {
@@ -51,7 +50,7 @@ fn diagnose_pod(pod: &Pod) -> Option<PodFailure> {
         let cause = unscheduled.message.as_deref().unwrap_or_default();
         let remedy = "add the missing resources, or relax spec.resources or spec.podTemplate";
         let message = format!("cannot schedule a pod; {remedy}: {}", sanitise_message(cause));
-        return Some(PodFailure { reason: n::UNSCHEDULABLE, message });
+        return Some(PodFailure { reason: Reason::Unschedulable, message });
     }
     status.container_statuses.iter().flatten().find_map(diagnose_container)
 }
@@ -60,7 +59,7 @@ fn diagnose_container(container: &ContainerStatus) -> Option<PodFailure> {
     let waiting = container.state.as_ref().and_then(|state| state.waiting.as_ref());
     let (reason, message) = match waiting.and_then(|w| w.reason.as_deref()) {
         Some("ErrImagePull" | "ImagePullBackOff" | "InvalidImageName" | "ErrImageNeverPull") => (
-            n::IMAGE_PULL_FAILED,
+            Reason::ImagePullFailed,
             format!(
                 "the image {:?} cannot be pulled; correct spec.image (default: the operator's --image), or name a Secret \
                  in spec.podTemplate.imagePullSecrets",
@@ -70,7 +69,7 @@ fn diagnose_container(container: &ContainerStatus) -> Option<PodFailure> {
         Some("CreateContainerConfigError") => {
             let cause = waiting.and_then(|w| w.message.as_deref()).unwrap_or_default();
             let remedy = "create the missing object, or correct the field that refers to it";
-            (n::POD_CONFIG_INVALID, format!("cannot create the container; {remedy}: {}", sanitise_message(cause)))
+            (Reason::PodConfigInvalid, format!("cannot create the container; {remedy}: {}", sanitise_message(cause)))
         }
         _ if container.ready || container.restart_count == 0 => return None,
         _ => {
@@ -86,9 +85,9 @@ fn diagnose_container(container: &ContainerStatus) -> Option<PodFailure> {
             let cause_line = usage_error.or_else(|| log.lines().last()).unwrap_or_default();
             let message = format!("pods exit with code {}: {}", last.exit_code, sanitise_message(cause_line));
             if cause_line.contains("DatabaseInUse") {
-                (Reason::DatabaseInUse.as_str(), message)
+                (Reason::Invalid(Validation::DatabaseInUse), message)
             } else {
-                (n::PODS_END, format!("{message}; see `kubectl logs --previous`"))
+                (Reason::PodsEnd, format!("{message}; see `kubectl logs --previous`"))
             }
         }
     };
@@ -113,7 +112,7 @@ mod tests {
     }
 
     fn diagnosis_of(pod: Pod) -> Option<(&'static str, String)> {
-        diagnose(None, &[pod]).map(|t| (t.reason, t.message))
+        diagnose(None, &[pod]).map(|t| (t.reason.as_str(), t.message))
     }
 
     #[test]
@@ -148,7 +147,7 @@ mod tests {
     fn pods_that_never_become_ready_are_reported() {
         let late = json!([{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]);
         let deployment: Deployment = serde_json::from_value(json!({"status": {"conditions": late}})).unwrap();
-        let reason = |pod: Pod| diagnose(Some(&deployment), &[pod]).unwrap().reason;
+        let reason = |pod: Pod| diagnose(Some(&deployment), &[pod]).unwrap().reason.as_str();
         assert_eq!(reason(container(&json!({"state": {"running": {}}}))), "PodsNotReady");
         let missing = json!({"state": {"waiting": {"reason": "ErrImagePull"}}});
         assert_eq!(reason(container(&missing)), "ImagePullFailed", "the more specific cause takes precedence");
@@ -161,7 +160,7 @@ mod tests {
         let deployment: Deployment = serde_json::from_value(deployment).unwrap();
         let found = diagnose::<Pod>(Some(&deployment), &[]).unwrap();
         let has_details = ["raise the quota", "exceeded quota"].iter().all(|part| found.message.contains(part));
-        assert!(found.reason == "PodsRefused" && has_details, "{found:?}");
+        assert!(found.reason == Reason::PodsRefused && has_details, "{found:?}");
         let full = json!({"conditions": [{"type": "PodScheduled", "status": "False", "message": "0/3 nodes"}]});
         let (reason, message) = diagnosis_of(pod(full)).unwrap();
         assert!(

@@ -39,6 +39,7 @@ pub mod plugin;
 pub mod pods;
 mod protocol_change;
 pub mod queue;
+pub mod reason;
 mod removal;
 pub mod report;
 pub mod rollout;

@@ -11,12 +11,12 @@ use std::sync::Arc;
 
 use k8s_openapi::api::apps::v1::Deployment;
 use kube::ResourceExt;
-use warren_crds::Reason;
 use warren_model::{ObjectKind, ObjectName};
 
 use crate::apply::service_name;
 use crate::build::{Plan, Verdict};
 use crate::children::is_owned_by;
+use crate::reason::Validation;
 use crate::workload::{Child, RELEASE_ANNOTATION, SPEC_DIGEST_ANNOTATION};
 
 /// The message for [`Rollout::HeldBack`].
@@ -87,8 +87,7 @@ pub fn is_held_back(plan: &Plan, deployment: &Deployment) -> bool {
     let first = ObjectName { kind: ObjectKind::FederationPeer, namespace, name: String::new() };
     let items = plan.items().range(first.clone()..).map(|(_, item)| item);
     let mut peers = items.take_while(|item| item.name.kind == first.kind && item.name.namespace == first.namespace);
-    let is_undecided = |verdict: &Verdict| matches!(verdict, Verdict::Refused(refusal) if refusal.reason == Reason::AuthUndecided.as_str());
-    peers.any(|peer| is_undecided(&peer.verdict))
+    peers.any(|peer| peer.verdict.is_refused_as(Validation::AuthUndecided))
 }
 
 /// Whether `child` has another image than the running `deployment`.
@@ -223,7 +222,7 @@ mod tests {
                     destroy_on_delete: false,
                 },
             };
-            let refusal = Refusal { reason: String::new(), message: String::new() };
+            let refusal = Refusal { reason: crate::reason::Reason::ApplyFailed, message: String::new() };
             let verdict = if accepted { Verdict::Accepted(Box::new(object)) } else { Verdict::Refused(refusal) };
             let (uid, generation) = ("u".to_owned(), Generation(1));
             Item {

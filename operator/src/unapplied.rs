@@ -4,13 +4,13 @@
 //! access that the resource no longer grants. If they have no version of a room, its address must stay unused.
 
 use warren_control::{Refusal as NodeRefusal, RoomDeletion};
-use warren_crds::Reason;
 use warren_model::{Generation, Object, ObjectName};
 
 use crate::apply::{self, Programmed, service_name};
 use crate::build::{Details, Item};
 use crate::engine::Context;
 use crate::error::{ReconcileError, Wait};
+use crate::reason::{Reason, Validation};
 use crate::removal;
 use crate::validate::Refusal;
 
@@ -83,7 +83,7 @@ pub fn address_conflict(item: &Item, programmed: &Programmed) -> Option<Refusal>
             .to_owned(),
     };
     (refusal.reason == NodeRefusal::ADDRESS_TAKEN).then(|| Refusal {
-        reason: Reason::JidConflict.to_string(),
+        reason: Reason::Invalid(Validation::JidConflict),
         message: format!("spec.localpart: the address {jid} {message}"),
     })
 }

@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use warren_crds::validate::{RoomValidator, validate_services_and_peers};
-use warren_crds::{FederatedRoom, Problem, Reason, Resource, Validated};
+use warren_crds::{FederatedRoom, Problem, Resource, Validated};
 use warren_model::{ObjectKind, ObjectName};
 
-use crate::conditions::names as n;
 use crate::dereference::Snapshot;
+use crate::reason::{Reason, Validation};
 
 /// The maximum length of a condition's message, in characters.
 pub const MAX_MESSAGE_CHARS: usize = 900;
@@ -16,8 +16,8 @@ pub const MAX_MESSAGE_CHARS: usize = 900;
 /// The reason why an object is not accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The condition's reason, normally the name of a `warren_crds::Reason`.
-    pub reason: String,
+    /// The condition's reason.
+    pub reason: Reason,
     /// One line for each problem, with the field, the error and the remedy.
     pub message: String,
 }
@@ -96,14 +96,16 @@ pub fn add_warnings<'a>(text: &mut String, warnings: impl IntoIterator<Item = &'
 fn refusal(problems: &[&Problem], snapshot: &Snapshot) -> Refusal {
     let describe = |problem: &&Problem| match invalid_dependency(problem, snapshot) {
         Some(ObjectName { kind, namespace, name }) => {
-            let reason = if kind == ObjectKind::MucService { n::SERVICE_INVALID } else { n::PEER_INVALID };
+            let reason = if kind == ObjectKind::MucService { Reason::ServiceInvalid } else { Reason::PeerInvalid };
             let remedy = "correct the error that its condition Accepted shows";
             (reason, format!("{}: {} {namespace}/{name} is invalid; {remedy}", problem.field, kind.as_str()))
         }
-        None => (problem.reason.as_str(), format!("{}: {}; {}", problem.field, problem.message, problem.remedy)),
+        None => {
+            (Reason::Invalid(problem.reason), format!("{}: {}; {}", problem.field, problem.message, problem.remedy))
+        }
     };
     let (reasons, lines): (Vec<_>, Vec<_>) = problems.iter().map(describe).unzip();
-    let reason = reasons.first().copied().unwrap_or_default().to_owned();
+    let reason = reasons.first().copied().unwrap_or(Reason::Invalid(Validation::InvalidObject));
     Refusal { reason, message: sanitise_message(&lines.join("\n")) }
 }
 
@@ -113,10 +115,10 @@ fn invalid_dependency(problem: &Problem, snapshot: &Snapshot) -> Option<ObjectNa
     let target = problem.because.as_ref()?.object_name()?;
     let ObjectName { kind, namespace, name } = &target;
     let is_declared = match problem.reason {
-        Reason::ServiceNotFound => {
+        Validation::ServiceNotFound => {
             snapshot.services_in(namespace).iter().any(|it| it.metadata.name.as_ref() == Some(name))
         }
-        Reason::PeerNotFound => snapshot.peer(namespace, name).is_some(),
+        Validation::PeerNotFound => snapshot.peer(namespace, name).is_some(),
         _ => return None,
     };
     if is_declared {

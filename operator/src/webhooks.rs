@@ -22,8 +22,8 @@ use warren_model::ObjectName;
 use crate::NAME;
 use crate::api::WriteError;
 use crate::build::{Details, Item};
-use crate::conditions::names as n;
 use crate::engine::Context;
+use crate::reason::Reason;
 use crate::validate::{Refusal, sanitise_message};
 use crate::workload::{InheritedMetadata, inherited_metadata};
 
@@ -75,13 +75,11 @@ pub fn secrets(room: &FederatedRoom, jid: &BareJid, public_url: &str) -> Vec<Web
 pub async fn ensure(ctx: &Context, item: &Item) -> Result<(), Refusal> {
     let Details::Room { webhook_secrets, used_secrets: Some(used), .. } = &item.details else { return Ok(()) };
     let namespace = &item.name.namespace;
-    let refusal = |reason: &str, message: String| Refusal {
-        reason: reason.to_owned(),
-        message: sanitise_message(&format!("spec.webhooks: {message}")),
-    };
+    let refusal =
+        |reason, message: String| Refusal { reason, message: sanitise_message(&format!("spec.webhooks: {message}")) };
     if let Err(error) = empty_unused(ctx, &item.name, used).await {
         let message = format!("cannot end the tokens of removed webhooks: {}; retrying", error.user_message());
-        return Err(refusal(n::APPLY_FAILED, message));
+        return Err(refusal(Reason::ApplyFailed, message));
     }
     for wanted in webhook_secrets {
         let name = &wanted.token.name;
@@ -89,7 +87,7 @@ pub async fn ensure(ctx: &Context, item: &Item) -> Result<(), Refusal> {
         if existing.as_ref().is_some_and(|secret| !wanted.is_same_webhook(secret)) {
             let remedy = "delete it, rename the webhook, or use tokenSecretRef";
             return Err(refusal(
-                n::FOREIGN_OBJECT,
+                Reason::ForeignObject,
                 format!("Secret {name} exists and was not generated for it; {remedy}"),
             ));
         }
@@ -98,7 +96,7 @@ pub async fn ensure(ctx: &Context, item: &Item) -> Result<(), Refusal> {
             // After a conflict, the watch delivers the other write, which queues the room again.
             Err(error) if !error.is_conflict() => {
                 let message = format!("cannot write Secret {name}: {}; retrying", error.user_message());
-                return Err(refusal(n::APPLY_FAILED, message));
+                return Err(refusal(Reason::ApplyFailed, message));
             }
             _ => {}
         }

@@ -72,7 +72,7 @@ fn secret_named_in_spec_tls_must_exist() {
     spec["tls"] = json!({"secretName": "certs"});
     cluster.apply(Service, "chat/rooms", spec);
     let refusal = refusal(cluster.item("rooms"));
-    assert_eq!(refusal.reason, "SecretNotFound");
+    assert_eq!(refusal.reason.as_str(), "SecretNotFound");
     assert!(refusal.message.contains("spec.tls.secretName"), "{}", refusal.message);
     cluster.set_secret("chat/certs", None);
     assert_eq!(cluster.item("rooms").verdict, Verdict::Waiting);
@@ -83,7 +83,7 @@ fn unreadable_object_does_not_affect_others() {
     let mut cluster = site();
     cluster.apply(Room, "chat/odd-room", json!({"serviceRef": 1}));
     cluster.apply(Peer, "chat/odd-peer", json!({"domain": 1}));
-    assert_eq!(["odd-room", "odd-peer"].map(|name| refusal(cluster.item(name)).reason), ["InvalidObject"; 2]);
+    assert_eq!(["odd-room", "odd-peer"].map(|name| refusal(cluster.item(name)).reason.as_str()), ["InvalidObject"; 2]);
     assert!(matches!(cluster.item("tea").verdict, Verdict::Accepted(_)));
 }
 
@@ -92,7 +92,7 @@ fn refusal_includes_field_and_remedy() {
     let mut cluster = Cluster::new();
     cluster.apply(Room, "chat/tea", json!({"serviceRef": {"name": "rooms"}, "localpart": "in valid"}));
     let refusal = refusal(cluster.item("tea"));
-    assert_eq!(refusal.reason, "ServiceNotFound");
+    assert_eq!(refusal.reason.as_str(), "ServiceNotFound");
     for part in ["spec.serviceRef.name", "there is no MucService", "add it", "spec.localpart", "remove spaces"] {
         assert!(refusal.message.contains(part), "{}", refusal.message);
     }
@@ -105,7 +105,7 @@ fn service_that_depends_on_an_unread_secret_waits() {
     cluster.set_secret("chat/s", None);
     assert_eq!(cluster.item("rooms").verdict, Verdict::Waiting);
     cluster.delete_secret("chat/s");
-    assert_eq!(refusal(cluster.item("rooms")).reason, "SecretNotFound");
+    assert_eq!(refusal(cluster.item("rooms")).reason.as_str(), "SecretNotFound");
 }
 
 #[test]
@@ -147,8 +147,8 @@ fn invalid_or_unreadable_dependency_is_named_as_the_cause() {
         cluster.update();
         cluster.apply(kind, cause, spec);
         let found = refusal(cluster.item(dependant));
-        assert!(found.reason == reason && found.message.contains(&format!("{cause} is invalid")), "{found:?}");
+        assert!(found.reason.as_str() == reason && found.message.contains(&format!("{cause} is invalid")), "{found:?}");
         cluster.delete(kind, cause);
-        assert_eq!(refusal(cluster.item(dependant)).reason, reason.replace("Invalid", "NotFound"));
+        assert_eq!(refusal(cluster.item(dependant)).reason.as_str(), reason.replace("Invalid", "NotFound"));
     }
 }

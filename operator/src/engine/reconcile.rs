@@ -8,7 +8,7 @@ use kube::runtime::reflector::{Lookup, ObjectRef};
 use tokio::time::Instant;
 use tracing::{Instrument, Span};
 use warren_crds::status::RoomCounts;
-use warren_crds::{FederatedRoom, FederationPeer, MucService, Reason};
+use warren_crds::{FederatedRoom, FederationPeer, MucService};
 use warren_model::{Body, Generation, ObjectKind, ObjectName};
 
 use super::objects::Outcome;
@@ -20,6 +20,7 @@ use crate::diagnosis::{PodFailure, diagnose};
 use crate::error::ReconcileError;
 use crate::pods::{View, readiness};
 use crate::queue::{Job, Queue};
+use crate::reason::Validation;
 use crate::removal;
 use crate::report::{CurrentStatus, Kind, Observed, cached_status, now, report};
 use crate::rollout::Rollout;
@@ -135,7 +136,7 @@ async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<Predecessor, Recon
     }
     let maintained = if programmed == Programmed::Yes {
         Ok(())
-    } else if matches!(&item.verdict, Verdict::Refused(refusal) if refusal.reason == Reason::SecretNotFound.as_str())
+    } else if item.verdict.is_refused_as(Validation::SecretNotFound)
         && item.name.kind == ObjectKind::MucService
         && ctx.objects.time_waiting(&item) < DEPENDENCY_GRACE_PERIOD
     {

@@ -8,6 +8,7 @@ use warren_crds::status::ProblemSeverity;
 
 use crate::build::{ServiceKey, service_of};
 use crate::conditions::{get, names as n};
+use crate::reason::Reason;
 use crate::report::is_found_by_operator;
 use crate::stores::Stores;
 
@@ -30,7 +31,7 @@ pub(super) fn complete(
         Ok(status) => status,
         Err(error) if error.kind == ErrorKind::Unavailable => Status {
             domain: service.spec.domain.clone(),
-            problems: vec![problem(n::AWAITING_NODES, Severity::Error, "pods", &error.message, &describe)],
+            problems: vec![problem(Reason::AwaitingNodes, Severity::Error, "pods", &error.message, &describe)],
             ..Status::default()
         },
         Err(error) => return Err(error),
@@ -63,7 +64,7 @@ pub(super) fn refused_resources(stores: &Stores, service: &ServiceKey) -> Vec<Pr
 
 fn refusal(kind: &str, resource: &impl ResourceExt, conditions: &[Condition]) -> Option<Problem> {
     let invalid = get(conditions, n::ACCEPTED).filter(|accepted| accepted.status == "False");
-    let refused = invalid.or(get(conditions, n::PROGRAMMED).filter(|c| c.reason == n::NODE_REJECTED))?;
+    let refused = invalid.or(get(conditions, n::PROGRAMMED).filter(|c| c.reason == Reason::NodeRejected.as_str()))?;
     let (namespace, name) = (resource.namespace().unwrap_or_default(), resource.name_any());
     let remedy = format!("Run `kubectl edit {} {name} -n {namespace}`.", kind.to_lowercase());
     Some(problem(&refused.reason, Severity::Warning, &format!("{kind} {namespace}/{name}"), &refused.message, &remedy))

@@ -15,6 +15,7 @@ use super::tables::{address, conditions};
 use super::{Target, plain};
 use crate::build::service_of;
 use crate::conditions::{get, names as n};
+use crate::reason::{Reason, Validation};
 
 /// A room's status lists the peers that need attention first.
 const MAX_EXPLAINED_PEERS: usize = 5;
@@ -85,7 +86,7 @@ fn explain(room: &FederatedRoom, service: Option<&MucService>) -> String {
     if peers.len() > MAX_EXPLAINED_PEERS {
         let _ = writeln!(text, "For the other peers, run: kubectl warren peers -n {}", Escaped(&service_namespace));
     }
-    let federated = get(conditions(room), n::FEDERATED).filter(|c| c.reason != n::PEERINGS_IDLE);
+    let federated = get(conditions(room), n::FEDERATED).filter(|c| c.reason != Reason::PeeringsIdle.as_str());
     for cause in federated.iter().flat_map(|federated| federated.message.lines()) {
         let _ = writeln!(text, "Federation: {}.", Escaped(cause));
     }
@@ -109,17 +110,21 @@ fn explain(room: &FederatedRoom, service: Option<&MucService>) -> String {
     let cause = service_ready.filter(|c| c.status != "True").or(degraded.filter(|_| ready.status == "True"));
     let reason = &cause.unwrap_or(ready).reason;
     let refused = status.and_then(|status| get(&status.conditions, n::ACCEPTED)).is_some_and(|c| c.status == "False");
-    let next = match reason.as_str() {
+    let next = match Reason::parse(reason) {
         _ if refused => format!("kubectl edit mucservice {service_name} -n {service_namespace}"),
-        n::NOT_CONNECTED => format!("kubectl logs {pods} --tail=20"),
-        n::IMAGE_PULL_FAILED | n::UNSCHEDULABLE | n::POD_CONFIG_INVALID => format!("kubectl describe pods {pods}"),
-        n::PODS_NOT_READY | n::AWAITING_DATABASE => format!("kubectl logs {pods} --prefix --tail=20"),
-        n::PODS_END | "DatabaseInUse" => format!("kubectl logs {pods} --previous --tail=20"),
-        n::AWAITING_NODES | n::NO_OWNER => format!("kubectl get pods {pods}"),
-        n::PODS_REFUSED | n::APPLY_FAILED | n::FOREIGN_OBJECT => {
+        Some(Reason::NotConnected) => format!("kubectl logs {pods} --tail=20"),
+        Some(Reason::ImagePullFailed | Reason::Unschedulable | Reason::PodConfigInvalid) => {
+            format!("kubectl describe pods {pods}")
+        }
+        Some(Reason::PodsNotReady | Reason::AwaitingDatabase) => format!("kubectl logs {pods} --prefix --tail=20"),
+        Some(Reason::PodsEnd | Reason::Invalid(Validation::DatabaseInUse)) => {
+            format!("kubectl logs {pods} --previous --tail=20")
+        }
+        Some(Reason::AwaitingNodes | Reason::NoOwner) => format!("kubectl get pods {pods}"),
+        Some(Reason::PodsRefused | Reason::ApplyFailed | Reason::ForeignObject) => {
             format!("kubectl describe mucservice {service_name} -n {service_namespace}")
         }
-        n::PENDING => "kubectl get pods -A -l app.kubernetes.io/name=warren-operator".to_owned(),
+        Some(Reason::Pending) => "kubectl get pods -A -l app.kubernetes.io/name=warren-operator".to_owned(),
         _ if cause.is_some() && cause == degraded => {
             format!("kubectl warren status -n {service_namespace} --service {service_name}")
         }

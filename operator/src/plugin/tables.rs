@@ -19,6 +19,7 @@ use crate::attention::urgency;
 use crate::build::{PeerOfRoom, equal_sites, service_of};
 use crate::conditions::{get, names as n};
 use crate::gateway::client::GatewayClient;
+use crate::reason::Reason;
 
 /// How long a command waits for the nodes of one service before it prints the table without their report.
 const NODES_TIMEOUT: Duration = Duration::from_secs(20);
@@ -37,7 +38,10 @@ pub(super) async fn rooms(target: &Target) -> anyhow::Result<String> {
     let mut rows: Vec<Row<6>> =
         declared_rooms(target).await?.iter().map(|room| (room.namespace(), room_row(room))).collect();
     rows.sort_by_key(|(_, [_, ready, .., federation])| {
-        (ready == "True", matches!(federation.as_str(), "-" | n::ALL_PEERS_JOINED | n::PEERINGS_IDLE))
+        (
+            ready == "True",
+            ["-", Reason::AllPeersJoined.as_str(), Reason::PeeringsIdle.as_str()].contains(&federation.as_str()),
+        )
     });
     let incomplete = |error: anyhow::Error| remark(format_args!("undeclared rooms may be missing: {error:#}"));
     for service in target.services().await.map_err(incomplete).unwrap_or_default() {
@@ -161,7 +165,8 @@ fn room_row(room: &FederatedRoom) -> [String; 6] {
     let status = ready.map_or("", |ready| &ready.status);
     let why_not = ready.filter(|ready| ready.status != "True").map_or("", |ready| &ready.reason);
     let peers = room.status.as_ref().and_then(|status| status.peer_summary.as_deref()).unwrap_or("-");
-    let federated = get(conditions(room), n::FEDERATED).filter(|federated| federated.reason != n::NOT_FEDERATED);
+    let federated =
+        get(conditions(room), n::FEDERATED).filter(|federated| federated.reason != Reason::NotFederated.as_str());
     let federation = federated.map_or("-", |federated| &federated.reason);
     [&address(room), status, peers, why_not, "Declared", federation].map(str::to_owned)
 }

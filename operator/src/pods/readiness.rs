@@ -12,8 +12,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::conditions::names::AWAITING_DATABASE;
 use crate::diagnosis::PodFailure;
+use crate::reason::Reason;
 use crate::validate::sanitise_message;
 use crate::workload::ADMIN_PORT;
 
@@ -61,7 +61,7 @@ pub async fn database_wait(address: SocketAddr) -> Option<PodFailure> {
     let cause = response.lines().find_map(|line| line.strip_prefix(WAITING_PREFIX))?;
     let remedy = "start the database, or correct its address in the Secret of spec.store.postgres.dsnSecretRef";
     let message = sanitise_message(&format!("a pod is waiting for the database; {remedy}: {cause}"));
-    Some(PodFailure { reason: AWAITING_DATABASE, message })
+    Some(PodFailure { reason: Reason::AwaitingDatabase, message })
 }
 
 #[cfg(test)]
@@ -103,7 +103,7 @@ mod tests {
     async fn cause_is_taken_from_the_readiness_response() {
         let failure =
             failure_for("store: waiting for the database: db:5432/rooms: refused\nmanifests: x").await.unwrap();
-        assert_eq!(failure.reason, "AwaitingDatabase");
+        assert_eq!(failure.reason, Reason::AwaitingDatabase);
         assert!(failure.message.ends_with(": db:5432/rooms: refused"), "{failure:?}");
         assert_eq!(failure_for("store: not open yet").await, None);
     }

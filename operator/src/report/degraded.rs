@@ -6,7 +6,7 @@ use super::{Observed, store};
 use crate::apply::Programmed;
 use crate::attention::abbreviate;
 use crate::build::Verdict;
-use crate::conditions::names as n;
+use crate::reason::Reason;
 use crate::validate::sanitise_message;
 
 /// The subject of a problem that prevents pods from running.
@@ -23,8 +23,8 @@ pub fn is_found_by_operator(problem: &ServiceProblem) -> bool {
 
 /// Computes `status.problems` of a MucService.
 pub(super) fn service_problems(observed: &Observed<'_>, old: &MucServiceStatus) -> Vec<ServiceProblem> {
-    let problem = |reason: &str, severity, subject: &str, message: &str| ServiceProblem {
-        reason: reason.to_owned(),
+    let problem = |reason: Reason, severity, subject: &str, message: &str| ServiceProblem {
+        reason: reason.to_string(),
         severity,
         subject: subject.to_owned(),
         message: sanitise_message(message),
@@ -44,7 +44,7 @@ pub(super) fn service_problems(observed: &Observed<'_>, old: &MucServiceStatus) 
     };
     if let Some(refusal) = refusal {
         let message = format!("the spec is not applied: {refusal}");
-        problems.push(problem(n::SPEC_REFUSED, ProblemSeverity::Warning, SPEC, &message));
+        problems.push(problem(Reason::SpecRefused, ProblemSeverity::Warning, SPEC, &message));
     }
     // `observed.problems` is `None` until the nodes have responded to a newly elected operator. Keep the problems of
     // the old status until then, so that an operator failover changes no status.

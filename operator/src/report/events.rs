@@ -12,6 +12,7 @@ use super::degraded::SEVERAL;
 use super::{Kind, Observed};
 use crate::build::Item;
 use crate::conditions::{get, names as n};
+use crate::reason::Reason;
 
 /// The API server's limits on the fields of an Event.
 const MAX_NOTE_BYTES: usize = 1024;
@@ -29,12 +30,14 @@ pub(super) fn peer_events(observed: &Observed<'_>, old: &FederatedRoomStatus, ne
         let unlisted = if is_full { PeeringStatus::Joined } else { PeeringStatus::Idle };
         let before = old.peers.iter().find(|p| p.peer == peer.peer).map_or(unlisted, |p| p.state);
         let (type_, reason) = match peer.state {
-            PeeringStatus::Joined if before != PeeringStatus::Joined => (EventType::Normal, n::PEER_JOINED),
-            PeeringStatus::Unreachable if before != PeeringStatus::Unreachable => (EventType::Warning, n::PEER_LOST),
-            PeeringStatus::Rejected if before != PeeringStatus::Rejected => (EventType::Warning, n::PEER_REJECTED),
+            PeeringStatus::Joined if before != PeeringStatus::Joined => (EventType::Normal, Reason::PeerJoined),
+            PeeringStatus::Unreachable if before != PeeringStatus::Unreachable => {
+                (EventType::Warning, Reason::PeerLost)
+            }
+            PeeringStatus::Rejected if before != PeeringStatus::Rejected => (EventType::Warning, Reason::PeerRejected),
             _ => return None,
         };
-        let cause = get(&new.conditions, n::FEDERATED).filter(|federated| federated.reason == reason);
+        let cause = get(&new.conditions, n::FEDERATED).filter(|federated| federated.reason == reason.as_str());
         let secondary = ObjectReference {
             api_version: Some(FederationPeer::api_version(&()).into_owned()),
             kind: Some(FederationPeer::kind(&()).into_owned()),
@@ -44,7 +47,7 @@ pub(super) fn peer_events(observed: &Observed<'_>, old: &FederatedRoomStatus, ne
         };
         Some(Event {
             type_,
-            reason: reason.to_owned(),
+            reason: reason.to_string(),
             note: Some(note(cause.map_or(&peer.peer, |federated| &federated.message))),
             action: "Federate".to_owned(),
             secondary: Some(secondary),
@@ -98,7 +101,7 @@ fn note(message: &str) -> String {
 pub(super) fn database_changed_event(old: &MucServiceStatus, new: &MucServiceStatus) -> Option<Event> {
     (old.database.as_ref()? != new.database.as_ref()?).then(|| Event {
         type_: EventType::Warning,
-        reason: n::DATABASE_CHANGED.to_owned(),
+        reason: Reason::DatabaseChanged.to_string(),
         note: Some(
             "spec.store refers to a different database or volume, or the database Secret was recreated; earlier \
              messages are not copied to a new database"
@@ -116,7 +119,7 @@ pub(super) fn validation_warning(old: &[Condition], new: &[Condition]) -> Option
         get(new, n::ACCEPTED).filter(|accepted| accepted.status == "True" && !accepted.message.is_empty())?;
     get(old, n::ACCEPTED).is_none_or(|before| before.message != accepted.message).then(|| Event {
         type_: EventType::Warning,
-        reason: n::VALIDATION_WARNING.to_owned(),
+        reason: Reason::ValidationWarning.to_string(),
         note: Some(note(&accepted.message)),
         action: "Validate".to_owned(),
         secondary: None,
@@ -137,7 +140,7 @@ pub(super) fn ready_event<K: Kind>(
     // Reasons such as `AwaitingNodes` are expected while a new object starts up. They make the Event a warning only if
     // the object was ready before.
     let is_normal = ready.status == "True"
-        || before.is_none_or(|b| b.status != "True") && n::STARTUP_REASONS.contains(&&*ready.reason);
+        || before.is_none_or(|b| b.status != "True") && Reason::parse(&ready.reason).is_some_and(Reason::is_startup);
     let event = Event {
         type_: if is_normal { EventType::Normal } else { EventType::Warning },
         reason: ready.reason.clone(),

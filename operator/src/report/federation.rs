@@ -9,7 +9,8 @@ use warren_model::PeeringStatus;
 
 use crate::attention::{abbreviate, urgency};
 use crate::build::PeerOfRoom;
-use crate::conditions::{ConditionStatus, names as n};
+use crate::conditions::ConditionStatus;
+use crate::reason::Reason;
 
 /// The number of peers whose state a condition explains. It only names or counts the others.
 const MAX_DESCRIBED_PEERS: usize = 3;
@@ -66,34 +67,34 @@ impl<'a> Federation<'a> {
     }
 
     /// Computes the `Federated` condition.
-    pub(super) fn condition(&self) -> (ConditionStatus, &'static str, String) {
+    pub(super) fn condition(&self) -> (ConditionStatus, Reason, String) {
         use PeeringStatus::{Connecting, Degraded, Joined, Rejected, Unreachable};
         if self.0.is_empty() {
-            return (ConditionStatus::True, n::NOT_FEDERATED, String::new());
+            return (ConditionStatus::True, Reason::NotFederated, String::new());
         }
         if let Some(rejected) = self.describe(|p| p.state == Rejected) {
-            return (ConditionStatus::False, n::PEER_REJECTED, rejected);
+            return (ConditionStatus::False, Reason::PeerRejected, rejected);
         }
         if let Some(required) = self.describe(|p| p.state == Unreachable && p.peer.required) {
-            return (ConditionStatus::False, n::REQUIRED_PEER_UNREACHABLE, required);
+            return (ConditionStatus::False, Reason::RequiredPeerUnreachable, required);
         }
         if let Some(others) = self.describe(|p| p.state == Unreachable) {
-            return (ConditionStatus::True, n::OPTIONAL_PEER_UNREACHABLE, others);
+            return (ConditionStatus::True, Reason::OptionalPeerUnreachable, others);
         }
         if let Some(pending) = self.describe(|p| matches!(p.state, Connecting | Degraded)) {
-            return (ConditionStatus::False, n::PEERS_PENDING, pending);
+            return (ConditionStatus::False, Reason::PeersPending, pending);
         }
         if let Some(absent) = self.describe(|p| p.state == PeeringStatus::Idle && p.peer.is_equal) {
-            return (ConditionStatus::True, n::SITES_ABSENT, absent);
+            return (ConditionStatus::True, Reason::SitesAbsent, absent);
         }
         // Even a joined peering has a `cause` if some users are refused entry through it. Show that in the message.
         let remarks = self.describe(|p| p.state == Joined && !p.cause.is_empty());
         if self.0.iter().all(|p| p.state == Joined) {
-            return (ConditionStatus::True, n::ALL_PEERS_JOINED, remarks.unwrap_or_default());
+            return (ConditionStatus::True, Reason::AllPeersJoined, remarks.unwrap_or_default());
         }
         let message =
             remarks.unwrap_or_else(|| "the downstream room has no occupants, or its site has not connected".to_owned());
-        (ConditionStatus::True, n::PEERINGS_IDLE, message)
+        (ConditionStatus::True, Reason::PeeringsIdle, message)
     }
 
     /// Describes the peers that match `filter`, or returns `None` if there are none.

@@ -10,7 +10,8 @@ use super::events::degraded_event;
 use super::progress::set_progress;
 use super::{Kind, Observed, degraded};
 use crate::build::Verdict;
-use crate::conditions::{ConditionStatus, get, names as n, set, summarise};
+use crate::conditions::{ConditionStatus, get, names as n, set_text, summarise};
+use crate::reason::Reason;
 use crate::stores::{Cache, Parsed, Stores};
 
 impl Kind for FederationPeer {
@@ -51,7 +52,7 @@ fn set_degraded(observed: &Observed<'_>, conditions: &mut Vec<Condition>) {
     let problems = degraded::most_severe(about_peer.cloned().collect());
     let (status, reason, message) = match degraded::cause(&problems) {
         Some((reason, message)) => (ConditionStatus::True, reason, message),
-        None => (ConditionStatus::False, n::AS_EXPECTED, String::new()),
+        None => (ConditionStatus::False, Reason::AsExpected.as_str(), String::new()),
     };
-    set(conditions, n::DEGRADED, (status, reason, &message), observed.generation(), &observed.now);
+    set_text(conditions, n::DEGRADED, (status, reason, &message), observed.generation(), &observed.now);
 }

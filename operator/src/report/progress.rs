@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
-use warren_crds::Reason;
 
 use super::Observed;
-use crate::conditions::{ConditionStatus, get, is_true, names as n, set};
+use crate::conditions::{ConditionStatus, get, is_true, names as n, set_text};
+use crate::reason::{Reason, Validation};
 use crate::rollout::{HELD_BACK, Rollout};
 
 /// How long a fault must last before it sets `Stalled`, which makes Helm fail at once. The time covers the kubelet's
@@ -34,7 +34,7 @@ pub(super) fn set_progress(observed: &Observed<'_>, conditions: &mut Vec<Conditi
     let (type_, other) = if is_stalled { (n::STALLED, n::RECONCILING) } else { (n::RECONCILING, n::STALLED) };
     // Replacing the condition makes its transition time that of the fault.
     conditions.retain(|c| c.type_ != other && (c.type_ != type_ || is_same(c)));
-    set(conditions, type_, (ConditionStatus::True, reason, message), generation, &observed.now);
+    set_text(conditions, type_, (ConditionStatus::True, reason, message), generation, &observed.now);
 }
 
 /// Whether the object becomes `Stalled` unless something changes.
@@ -55,32 +55,34 @@ fn obstacles(observed: &Observed<'_>, conditions: &[Condition]) -> Vec<(String, 
     let rollout = match (observed.rollout, &observed.pod_failure) {
         (Rollout::Complete, _) => None,
         (Rollout::AwaitingTurn, _) => {
-            Some((n::AWAITING_TURN, "waiting for other services to roll out the new release"))
+            Some((Reason::AwaitingTurn, "waiting for other services to roll out the new release"))
         }
-        (Rollout::HeldBack, _) => Some((Reason::AuthUndecided.as_str(), HELD_BACK)),
-        (Rollout::Overdue, Some(failure)) if !is_fault(failure.reason) => {
-            Some((n::PODS_NOT_READY, failure.message.as_str()))
+        (Rollout::HeldBack, _) => Some((Reason::Invalid(Validation::AuthUndecided), HELD_BACK)),
+        (Rollout::Overdue, Some(failure)) if !is_fault(failure.reason.as_str()) => {
+            Some((Reason::PodsNotReady, failure.message.as_str()))
         }
         (_, Some(failure)) => Some((failure.reason, failure.message.as_str())),
-        (_, None) => Some((n::ROLLING_OUT, "waiting until all pods have the latest settings and are ready")),
+        (_, None) => Some((Reason::RollingOut, "waiting until all pods have the latest settings and are ready")),
     };
-    let rollout = rollout.map(|(reason, message)| (reason.to_owned(), message.to_owned()));
+    let rollout = rollout.map(|(reason, message)| (reason.to_string(), message.to_owned()));
     [n::PROGRAMMED, n::HOSTED, n::AVAILABLE].into_iter().filter_map(unmet).map(describe).chain(rollout).collect()
 }
 
 /// Whether an obstacle needs an administrator. The others can end by themselves after any time, for example when
 /// cert-manager has issued a certificate, or an autoscaler has added a machine.
 fn is_fault(reason: &str) -> bool {
-    let missing = [Reason::SecretNotFound, Reason::ServiceNotFound, Reason::PeerNotFound].map(Reason::as_str);
-    let pending = [
-        n::SERVICE_INVALID,
-        n::PEER_INVALID,
-        n::UNSCHEDULABLE,
-        n::POD_CONFIG_INVALID,
-        n::ROLLING_OUT,
-        n::AWAITING_TURN,
-        n::PROTOCOL_MISMATCH,
-        n::PAUSED_BY_ANNOTATION,
-    ];
-    !(n::STARTUP_REASONS.contains(&reason) || missing.contains(&reason) || pending.contains(&reason))
+    match Reason::parse(reason) {
+        Some(
+            Reason::Invalid(Validation::SecretNotFound | Validation::ServiceNotFound | Validation::PeerNotFound)
+            | Reason::ServiceInvalid
+            | Reason::PeerInvalid
+            | Reason::Unschedulable
+            | Reason::PodConfigInvalid
+            | Reason::RollingOut
+            | Reason::AwaitingTurn
+            | Reason::ProtocolMismatch
+            | Reason::PausedByAnnotation,
+        ) => false,
+        reason => !reason.is_some_and(Reason::is_startup),
+    }
 }

@@ -13,6 +13,7 @@ use crate::apply::Programmed;
 use crate::build::{Details, Verdict};
 use crate::conditions::{ConditionStatus, get, names as n, set, summarise};
 use crate::pods::UNHOSTED_AFTER;
+use crate::reason::Reason;
 use crate::stores::{Cache, Parsed, Stores};
 
 impl Kind for FederatedRoom {
@@ -43,13 +44,13 @@ impl Kind for FederatedRoom {
         let conditions = &mut new.conditions;
         let was_hosted = get(conditions, n::HOSTED).is_some_and(|hosted| hosted.status == "True");
         if observed.programmed == Programmed::Yes && observed.connectivity.connected {
-            set(conditions, n::HOSTED, (ConditionStatus::True, n::OWNED, ""), generation, now);
+            set(conditions, n::HOSTED, (ConditionStatus::True, Reason::Owned, ""), generation, now);
         } else if observed.programmed == Programmed::Yes {
             // A room that was hosted becomes `Hosted=False` only after `UNHOSTED_AFTER`, so that a restart of the XMPP
             // server does not rewrite the status of every room.
             if !was_hosted || observed.connectivity.disconnected_for >= UNHOSTED_AFTER {
                 let message = not_connected_message(&observed.connectivity);
-                set(conditions, n::HOSTED, (ConditionStatus::False, n::NOT_CONNECTED, &message), generation, now);
+                set(conditions, n::HOSTED, (ConditionStatus::False, Reason::NotConnected, &message), generation, now);
             }
         } else if get(conditions, n::HOSTED).is_some()
             && !observed.view.reachable
@@ -57,12 +58,12 @@ impl Kind for FederatedRoom {
             && observed.view.unreachable_for >= UNHOSTED_AFTER
         {
             let message = "no pod has responded for a minute";
-            set(conditions, n::HOSTED, (ConditionStatus::Unknown, n::NO_OWNER, message), generation, now);
+            set(conditions, n::HOSTED, (ConditionStatus::Unknown, Reason::NoOwner, message), generation, now);
         } else if get(conditions, n::HOSTED).is_none() {
             set(
                 conditions,
                 n::HOSTED,
-                (ConditionStatus::Unknown, n::NO_OWNER, "no pod has received the room yet"),
+                (ConditionStatus::Unknown, Reason::NoOwner, "no pod has received the room yet"),
                 generation,
                 now,
             );
@@ -103,6 +104,6 @@ fn set_undeclared_owners(observed: &Observed<'_>, conditions: &mut Vec<Condition
          spec.affiliations.policy to Authoritative to remove them",
         owners.listed.join(", ")
     );
-    let condition = (ConditionStatus::True, n::OWNERS_KEPT, message.as_str());
+    let condition = (ConditionStatus::True, Reason::OwnersKept, message.as_str());
     set(conditions, n::UNDECLARED_OWNERS, condition, observed.generation(), &observed.now);
 }

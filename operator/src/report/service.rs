@@ -9,8 +9,9 @@ use super::events::{database_changed_event, problem_events};
 use super::progress::set_progress;
 use super::{Kind, Observed, degraded, store};
 use crate::build::{Details, Verdict};
-use crate::conditions::{ConditionStatus, get, names as n, set, summarise};
+use crate::conditions::{ConditionStatus, get, names as n, set, set_text, summarise};
 use crate::pods::UNAVAILABLE_AFTER;
+use crate::reason::{Reason, Validation};
 use crate::rollout::{HELD_BACK, Rollout};
 use crate::stores::{Cache, Parsed, Stores};
 
@@ -53,12 +54,12 @@ impl Kind for MucService {
         }
         let conditions = &mut new.conditions;
         if observed.view.reachable && observed.connectivity.connected {
-            set(conditions, n::AVAILABLE, (ConditionStatus::True, n::CONNECTED, ""), generation, now);
+            set(conditions, n::AVAILABLE, (ConditionStatus::True, Reason::Connected, ""), generation, now);
         } else if observed.view.reachable {
             set(
                 conditions,
                 n::AVAILABLE,
-                (ConditionStatus::False, n::NOT_CONNECTED, &not_connected_message(&observed.connectivity)),
+                (ConditionStatus::False, Reason::NotConnected, &not_connected_message(&observed.connectivity)),
                 generation,
                 now,
             );
@@ -74,15 +75,15 @@ impl Kind for MucService {
         let (status, reason, message) = match degraded::cause(&new.problems) {
             Some((reason, message)) => (ConditionStatus::True, reason, message),
             None if observed.rollout == Rollout::HeldBack => {
-                (ConditionStatus::True, warren_crds::Reason::AuthUndecided.as_str(), HELD_BACK.to_owned())
+                (ConditionStatus::True, Validation::AuthUndecided.as_str(), HELD_BACK.to_owned())
             }
             None if observed.rollout == Rollout::AwaitingTurn => {
                 let message = "waiting for other services to roll out the new release";
-                (ConditionStatus::False, n::AWAITING_TURN, message.to_owned())
+                (ConditionStatus::False, Reason::AwaitingTurn.as_str(), message.to_owned())
             }
-            None => (ConditionStatus::False, n::AS_EXPECTED, String::new()),
+            None => (ConditionStatus::False, Reason::AsExpected.as_str(), String::new()),
         };
-        set(conditions, n::DEGRADED, (status, reason, &message), generation, now);
+        set_text(conditions, n::DEGRADED, (status, reason, &message), generation, now);
         summarise(conditions, &[n::ACCEPTED, n::PROGRAMMED, n::AVAILABLE], generation, now);
         set_progress(observed, conditions);
         new

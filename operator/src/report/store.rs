@@ -6,7 +6,7 @@ use warren_crds::status::{MucServiceStatus, ProblemSeverity, ServiceProblem};
 use super::Observed;
 use crate::ACCEPT_STORE_ANNOTATION;
 use crate::build::Details;
-use crate::conditions::names as n;
+use crate::reason::Reason;
 
 /// The subject of the problem.
 pub(super) const DATABASE: &str = "database";
@@ -24,13 +24,13 @@ pub(super) fn replacement(observed: &Observed<'_>, old: &MucServiceStatus) -> Op
         return old
             .problems
             .iter()
-            .find(|problem| problem.reason == n::STORE_REPLACED && problem.subject == DATABASE)
+            .find(|problem| problem.reason == Reason::StoreReplaced.as_str() && problem.subject == DATABASE)
             .cloned();
     };
     let expected = expected_id(observed, old).filter(|expected| expected != actual)?;
     let service = &observed.item.name;
     Some(ServiceProblem {
-        reason: n::STORE_REPLACED.to_owned(),
+        reason: Reason::StoreReplaced.to_string(),
         severity: ProblemSeverity::Error,
         subject: DATABASE.to_owned(),
         message: format!(

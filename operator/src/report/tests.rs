@@ -16,6 +16,7 @@ use super::*;
 use crate::build::{Details, Verdict};
 use crate::conditions::{get, names as n};
 use crate::pods::UNHOSTED_AFTER;
+use crate::reason::{Reason, Validation};
 use crate::validate::Refusal;
 
 fn time(seconds: i64) -> Time {
@@ -155,7 +156,7 @@ fn undeclared_owners_are_shown_until_a_node_reports_that_there_are_none() {
 fn a_room_without_occupants_is_ready() {
     let item = room(true);
     let status = FederatedRoom::compute_status(&observe(&item, None, 0), &FederatedRoomStatus::default());
-    assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", n::PEERINGS_IDLE));
+    assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", "PeeringsIdle"));
     assert_eq!(status_and_reason(&status, n::READY), pair("True", n::READY));
     assert_eq!((status.jid, status.peer_summary), (Some(jid()), Some("0/1".to_owned())));
     assert_eq!((status.observed_generation, status.config_version.as_deref()), (Some(2), Some("2")));
@@ -165,12 +166,12 @@ fn a_room_without_occupants_is_ready() {
 fn only_required_peers_count_towards_ready() {
     use PeeringStatus as V;
     for (state, required, federated, ready) in [
-        (V::Joined, true, pair("True", n::ALL_PEERS_JOINED), "True"),
-        (V::Unreachable, true, pair("False", n::REQUIRED_PEER_UNREACHABLE), "False"),
-        (V::Unreachable, false, pair("True", n::OPTIONAL_PEER_UNREACHABLE), "True"),
-        (V::Connecting, true, pair("False", n::PEERS_PENDING), "False"),
-        (V::Degraded, false, pair("False", n::PEERS_PENDING), "True"),
-        (V::Rejected, false, pair("False", n::PEER_REJECTED), "True"),
+        (V::Joined, true, pair("True", "AllPeersJoined"), "True"),
+        (V::Unreachable, true, pair("False", "RequiredPeerUnreachable"), "False"),
+        (V::Unreachable, false, pair("True", "OptionalPeerUnreachable"), "True"),
+        (V::Connecting, true, pair("False", "PeersPending"), "False"),
+        (V::Degraded, false, pair("False", "PeersPending"), "True"),
+        (V::Rejected, false, pair("False", "PeerRejected"), "True"),
     ] {
         let item = room(required);
         let status = FederatedRoom::compute_status(&observe(&item, Some(state), 0), &FederatedRoomStatus::default());
@@ -214,8 +215,8 @@ fn brief_pod_outage_leaves_room_status_unchanged() {
     assert_eq!(FederatedRoom::compute_status(&outage, &ready), ready);
     outage.view.unreachable_for = UNHOSTED_AFTER;
     let lost = FederatedRoom::compute_status(&outage, &ready);
-    assert_eq!(status_and_reason(&lost, n::HOSTED), pair("Unknown", n::NO_OWNER));
-    assert_eq!(status_and_reason(&lost, n::READY), pair("Unknown", n::NO_OWNER));
+    assert_eq!(status_and_reason(&lost, n::HOSTED), pair("Unknown", "NoOwner"));
+    assert_eq!(status_and_reason(&lost, n::READY), pair("Unknown", "NoOwner"));
     assert_eq!(status_and_reason(&lost, n::PROGRAMMED), pair("True", n::PROGRAMMED), "the room is still in the store");
 }
 
@@ -243,7 +244,7 @@ fn room_is_not_ready_without_an_xmpp_connection() {
         other_protocol: None,
     };
     let new = FederatedRoom::compute_status(&outage, &FederatedRoomStatus::default());
-    assert_eq!(status_and_reason(&new, n::READY), pair("False", n::NOT_CONNECTED));
+    assert_eq!(status_and_reason(&new, n::READY), pair("False", "NotConnected"));
     let message = &get(&new.conditions, n::READY).unwrap().message;
     assert!(message.contains(error) && message.contains("spec.transport"), "{message}");
     // A room that was ready stays ready during a brief outage, such as a restart of the XMPP server.
@@ -252,7 +253,7 @@ fn room_is_not_ready_without_an_xmpp_connection() {
     outage.connectivity.disconnected_for = UNHOSTED_AFTER;
     assert_eq!(
         status_and_reason(&FederatedRoom::compute_status(&outage, &ready), n::READY),
-        pair("False", n::NOT_CONNECTED)
+        pair("False", "NotConnected")
     );
 }
 
@@ -273,7 +274,7 @@ fn apply_failure_quotes_the_api_server_error() {
     let mut observed = observe(&item, None, 0);
     observed.programmed = Programmed::Failed("Deployment chat: exceeded quota: few".to_owned());
     let status = FederatedRoom::compute_status(&observed, &FederatedRoomStatus::default());
-    assert_eq!(status_and_reason(&status, n::READY), pair("False", n::APPLY_FAILED));
+    assert_eq!(status_and_reason(&status, n::READY), pair("False", "ApplyFailed"));
     assert!(get(&status.conditions, n::READY).unwrap().message.contains("Deployment chat: exceeded quota"));
 }
 
@@ -290,11 +291,14 @@ fn validation_failure_and_node_rejection_have_different_reasons() {
     node.programmed = Programmed::Rejected(refusal);
     let status = FederatedRoom::compute_status(&node, &FederatedRoomStatus::default());
     assert_eq!(status_and_reason(&status, n::ACCEPTED), pair("True", n::ACCEPTED));
-    assert_eq!(status_and_reason(&status, n::READY), pair("False", n::NODE_REJECTED));
+    assert_eq!(status_and_reason(&status, n::READY), pair("False", "NodeRejected"));
     let message = &get(&status.conditions, n::READY).unwrap().message;
     assert_eq!(message, "spec.localpart: it belongs to another (AddressTaken)");
 
-    item.verdict = Verdict::Refused(Refusal { reason: "PeerNotFound".to_owned(), message: "field; remedy".to_owned() });
+    item.verdict = Verdict::Refused(Refusal {
+        reason: Reason::Invalid(Validation::PeerNotFound),
+        message: "field; remedy".to_owned(),
+    });
     let mut refused = observe(&item, None, 5);
     refused.programmed = Programmed::Skipped;
     let status = FederatedRoom::compute_status(&refused, &FederatedRoomStatus::default());
@@ -316,7 +320,7 @@ fn ready_event_is_emitted_only_on_transitions() {
     let lost = FederatedRoom::compute_status(&observe(&item, Some(PeeringStatus::Unreachable), 9), &ready);
     let (second, _) = ready_event::<FederatedRoom>(&observed, &ready, &lost).unwrap();
     assert!(matches!(second.type_, EventType::Warning));
-    assert_eq!(second.reason, n::REQUIRED_PEER_UNREACHABLE);
+    assert_eq!(second.reason, "RequiredPeerUnreachable");
 }
 
 /// Uses 32 peers with the longest names and messages. The size matters because a cluster may have 100,000 rooms.
@@ -338,7 +342,8 @@ fn worst_case_status_is_under_16_kib() {
         jid: Some("x".repeat(2000)),
         peers: (0..32).map(peer).collect(),
     };
-    item.verdict = Verdict::Refused(Refusal { reason: "InvalidObject".to_owned(), message: "m".repeat(9000) });
+    item.verdict =
+        Verdict::Refused(Refusal { reason: Reason::Invalid(Validation::InvalidObject), message: "m".repeat(9000) });
     let status = FederatedRoom::compute_status(&observe(&item, None, 0), &FederatedRoomStatus::default());
     let size = serde_json::to_vec(&status).unwrap().len();
     assert!(size < 16 << 10, "{size} bytes");

@@ -61,7 +61,7 @@ fn room_stays_accepted_while_the_ca_is_unread_or_missing() {
     assert_eq!(cluster.item("rooms").verdict, Verdict::Waiting);
     cluster.delete_secret("chat/ca");
     let refusal = refusal(cluster.item("rooms"));
-    assert_eq!(refusal.reason, "SecretNotFound");
+    assert_eq!(refusal.reason.as_str(), "SecretNotFound");
     assert!(refusal.message.starts_with("spec.equalSites.caSecretRef"), "{}", refusal.message);
     assert_eq!(accepted(cluster.item("tea")), room);
 }
@@ -102,7 +102,7 @@ fn one_edit_of_the_list_reaches_the_room() {
 fn room_of_an_invalid_list_is_refused_and_names_each_site_once() {
     let mut cluster = west();
     cluster.apply(Service, "chat/rooms", spec(&["east", "west", "east"]));
-    assert_eq!(refusal(cluster.item("tea")).reason, "ServiceInvalid");
+    assert_eq!(refusal(cluster.item("tea")).reason.as_str(), "ServiceInvalid");
     assert_eq!(names(cluster.item("tea")), ["east"]);
 }
 
@@ -119,6 +119,6 @@ fn tenant_without_the_permission_learns_no_site() {
     };
     assert_eq!(names(item_with(true)), ["east"]);
     let refused = item_with(false);
-    assert_eq!(refusal(refused.clone()).reason, "NotPermitted");
+    assert_eq!(refusal(refused.clone()).reason.as_str(), "NotPermitted");
     assert_eq!(listed_peers(refused), []);
 }

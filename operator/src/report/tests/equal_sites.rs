@@ -37,7 +37,7 @@ fn relayed_site_counts_as_joined_whatever_its_own_peering_does() {
         let status = status(&[("east", Joined), ("north", direct), ("north", Joined)]);
         assert_eq!(states(&status), [("east", Joined), ("north", Joined)]);
         assert_eq!(status.peer_summary.as_deref(), Some("2/2"));
-        assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", n::ALL_PEERS_JOINED));
+        assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", "AllPeersJoined"));
     }
 }
 
@@ -47,7 +47,7 @@ fn site_without_the_room_is_named_as_absent_without_the_cause_of_its_refusal() {
     assert_eq!(states(&absent), [("east", Joined), ("north", Idle)]);
     assert_eq!(absent.peer_summary.as_deref(), Some("1/2"));
     assert_eq!(status_and_reason(&absent, n::READY), pair("True", n::READY));
-    assert_eq!(status_and_reason(&absent, n::FEDERATED), pair("True", n::SITES_ABSENT));
+    assert_eq!(status_and_reason(&absent, n::FEDERATED), pair("True", "SitesAbsent"));
     let message = &get(&absent.conditions, n::FEDERATED).unwrap().message;
     assert!(message.starts_with("north: not joined; ") && !message.contains("east"), "{message}");
     assert_eq!(status(&[("east", Joined), ("north", Rejected)]), absent);
@@ -58,5 +58,5 @@ fn room_stays_ready_while_all_other_sites_are_lost() {
     let status = status(&[("east", Unreachable), ("north", Unreachable)]);
     assert_eq!(states(&status), [("east", Unreachable), ("north", Unreachable)]);
     assert_eq!(status_and_reason(&status, n::READY), pair("True", n::READY));
-    assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", n::OPTIONAL_PEER_UNREACHABLE));
+    assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", "OptionalPeerUnreachable"));
 }

@@ -55,7 +55,7 @@ fn node_problems_degrade_a_service_that_stays_ready() {
     assert_eq!(MucService::compute_status(&with_problems(&item, None, 999), &broken), broken, "after a failover");
 
     let repaired = MucService::compute_status(&with_problems(&item, Some(&[]), 1000), &broken);
-    assert_eq!(degraded(&repaired.conditions), ("False", n::AS_EXPECTED, ""));
+    assert_eq!(degraded(&repaired.conditions), ("False", "AsExpected", ""));
     let ended = MucService::transition_events(&observed, &broken, &repaired);
     assert_eq!(reasons(ended), ["PeerUnreachableResolved", "CertificateExpiringResolved"]);
 }
@@ -83,9 +83,9 @@ fn replaced_store_is_a_problem_until_it_is_restored_or_accepted() {
     assert_eq!(degraded(&original.conditions).0, "False");
 
     let replaced = status(&item, Some("second"), &original);
-    assert_eq!(degraded(&replaced.conditions).1, n::STORE_REPLACED);
+    assert_eq!(degraded(&replaced.conditions).1, "StoreReplaced");
     let events = MucService::transition_events(&with_problems(&item, None, 0), &original, &replaced);
-    assert_eq!(reasons(events), [n::STORE_REPLACED]);
+    assert_eq!(reasons(events), ["StoreReplaced"]);
     assert_eq!(status(&item, None, &replaced), replaced, "after a failover of the operator");
     assert_eq!(status(&item, Some("first"), &replaced), original, "after a restore");
 
@@ -94,13 +94,13 @@ fn replaced_store_is_a_problem_until_it_is_restored_or_accepted() {
     }
     let accepted = status(&item, Some("second"), &replaced);
     assert_eq!(degraded(&accepted.conditions).0, "False");
-    assert_eq!(degraded(&status(&item, Some("third"), &accepted).conditions).1, n::STORE_REPLACED);
+    assert_eq!(degraded(&status(&item, Some("third"), &accepted).conditions).1, "StoreReplaced");
 }
 
 #[test]
 fn pod_failure_keeps_its_reason_and_clears_without_the_nodes() {
     let (item, problems) = (service(), [problem("StoreUnavailable", ProblemSeverity::Error, "store")]);
-    let pod_failure = Some(PodFailure { reason: "ImagePullFailed", message: "no such image".to_owned() });
+    let pod_failure = Some(PodFailure { reason: Reason::ImagePullFailed, message: "no such image".to_owned() });
     let observed = Observed { pod_failure, ..with_problems(&item, None, 0) };
     let failed = MucService::compute_status(&observed, &MucServiceStatus::default());
     assert_eq!(degraded(&failed.conditions), ("True", "ImagePullFailed", "no such image"));
@@ -138,7 +138,7 @@ fn peer_is_degraded_only_by_problems_of_its_domain() {
         &with_problems(&item, Some(&problems[..1]), 0),
         &FederationPeerStatus::default(),
     );
-    assert_eq!(degraded(&healthy.conditions), ("False", n::AS_EXPECTED, ""));
+    assert_eq!(degraded(&healthy.conditions), ("False", "AsExpected", ""));
     let observed = with_problems(&item, Some(&problems), 1);
     let refused = FederationPeer::compute_status(&observed, &healthy);
     assert_eq!(degraded(&refused.conditions), ("True", "JoinRefused", "talk.denmark.lit: cause"));
@@ -163,7 +163,7 @@ fn room_shows_the_cause_of_a_refusal_in_either_direction() {
         let expected = format!("denmark: {summary} (tea is not in the room list)");
         assert!(federated.message.starts_with(&expected), "{federated:?}");
         let events = FederatedRoom::transition_events(&observed, &FederatedRoomStatus::default(), &status);
-        assert_eq!((events[0].reason.as_str(), &events[0].note), (n::PEER_REJECTED, &Some(federated.message.clone())));
+        assert_eq!((events[0].reason.as_str(), &events[0].note), ("PeerRejected", &Some(federated.message.clone())));
     }
 }
 

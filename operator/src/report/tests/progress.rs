@@ -20,7 +20,7 @@ fn settled<K: Kind>(observed: &Observed<'_>) -> String {
     step::<K>(&mut status, &Observed { now: time(3600), ..observed.clone() })
 }
 
-fn rolling<'a>(item: &'a Item, rollout: Rollout, failure: Option<&'static str>, now: i64) -> Observed<'a> {
+fn rolling<'a>(item: &'a Item, rollout: Rollout, failure: Option<Reason>, now: i64) -> Observed<'a> {
     let pod_failure = failure.map(|reason| PodFailure { reason, message: String::new() });
     Observed { pod_failure, rollout, ..observe(item, None, now) }
 }
@@ -29,7 +29,7 @@ fn rolling<'a>(item: &'a Item, rollout: Rollout, failure: Option<&'static str>, 
 fn lasting_pod_failure_stalls_only_its_generation_of_a_ready_service() {
     let broken = service();
     let corrected = Item { generation: Generation(3), ..service() };
-    let failure = Some(n::IMAGE_PULL_FAILED);
+    let failure = Some(Reason::ImagePullFailed);
     let mut status = MucServiceStatus::default();
     for (item, rollout, failure, now, expected) in [
         (&broken, Rollout::InProgress, None, 0, "Reconciling RollingOut"),
@@ -47,7 +47,7 @@ fn lasting_pod_failure_stalls_only_its_generation_of_a_ready_service() {
 
 #[test]
 fn unschedulable_pod_stalls_only_after_the_progress_deadline() {
-    let with = |rollout| settled::<MucService>(&rolling(&service(), rollout, Some(n::UNSCHEDULABLE), 0));
+    let with = |rollout| settled::<MucService>(&rolling(&service(), rollout, Some(Reason::Unschedulable), 0));
     assert_eq!(with(Rollout::AwaitingTurn), "Reconciling AwaitingTurn");
     assert_eq!(with(Rollout::InProgress), "Reconciling Unschedulable");
     assert_eq!(with(Rollout::Overdue), "Stalled PodsNotReady");
@@ -55,8 +55,8 @@ fn unschedulable_pod_stalls_only_after_the_progress_deadline() {
 
 #[test]
 fn refusal_stalls_every_kind_unless_another_object_is_missing() {
-    for (reason, type_) in [("InvalidObject", n::STALLED), ("SecretNotFound", n::RECONCILING)] {
-        let verdict = Verdict::Refused(Refusal { reason: reason.to_owned(), message: String::new() });
+    for (reason, type_) in [(Validation::InvalidObject, n::STALLED), (Validation::SecretNotFound, n::RECONCILING)] {
+        let verdict = Verdict::Refused(Refusal { reason: Reason::Invalid(reason), message: String::new() });
         // Without the details of a service, the item also stands for a MucService that has failed to deserialise.
         let item = Item { verdict, ..room(false) };
         let observed = Observed { programmed: Programmed::Skipped, ..observe(&item, None, 0) };
