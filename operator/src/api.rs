@@ -34,6 +34,9 @@ pub enum WriteError {
     /// The request timed out.
     #[error("the API server did not respond within 10 s")]
     Timeout,
+    /// An object of that name has another owner, so nothing was written.
+    #[error("the object has another owner")]
+    Foreign,
     /// Issuing a certificate failed, so nothing was written.
     #[error("cannot issue a certificate: {0}")]
     Certificate(String),
@@ -208,14 +211,13 @@ impl Writer {
     ///
     /// # Errors
     /// [`WriteError`]. If the object already exists, [`WriteError::is_conflict`] is true.
-    pub async fn create<K>(&self, namespace: &str, body: &Value) -> Result<(), WriteError>
+    pub async fn create<K>(&self, namespace: &str, object: &K) -> Result<(), WriteError>
     where
         K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Serialize + Debug,
         K::DynamicType: Default,
     {
-        let object: K = serde_json::from_value(body.clone()).map_err(kube::Error::SerdeError)?;
         let parameters = PostParams { field_manager: Some(NAME.to_owned()), ..PostParams::default() };
-        self.send_as_leader("child", self.api::<K>(namespace).create(&parameters, &object)).await?;
+        self.send_as_leader("child", self.api::<K>(namespace).create(&parameters, object)).await?;
         Ok(())
     }
 

@@ -1,13 +1,12 @@
 //! Step 4 of reconciliation: applies the Kubernetes objects that each MucService owns (its children), and sends the
 //! configuration of services, peers and rooms to the pods.
 
-use kube::runtime::reflector::ObjectRef;
 use warren_control::{ApplyOutcome, Refusal};
 use warren_model::{Generation, Object, ObjectKind, ObjectName};
 
 use crate::api::WriteError;
 use crate::build::{Details, Item, ServiceKey, Verdict};
-use crate::children::{is_owned_by, sync_children};
+use crate::children::{about, is_owned_by, sync_children};
 use crate::engine::Context;
 use crate::error::Wait;
 use crate::{certificates, removal};
@@ -48,12 +47,9 @@ pub async fn apply(ctx: &Context, item: &Item) -> Result<Programmed, WriteError>
     };
     if let Details::Service { children, .. } = &item.details {
         let applied = sync_children(ctx, item, children).await;
-        ctx.objects.set_stuck(&item.name, !matches!(applied, Ok(None)));
-        match applied {
-            Ok(None) => {}
-            Ok(Some(foreign)) => return Ok(Programmed::Foreign(foreign)),
-            Err((_, WriteError::NotLeader)) => return Err(WriteError::NotLeader),
-            Err((child, error)) => return Ok(Programmed::Failed(format!("{child}: {}", error.user_message()))),
+        ctx.objects.set_stuck(&item.name, applied.is_err());
+        if let Err(failure) = applied {
+            return failed(failure);
         }
     }
     // An object that the pods have stays ready while an edit of its service or peer is held back.
@@ -74,16 +70,20 @@ pub async fn apply(ctx: &Context, item: &Item) -> Result<Programmed, WriteError>
 /// the certificate.
 async fn maintain_certificate(ctx: &Context, item: &Item) -> Result<Programmed, WriteError> {
     let Details::Service { children, .. } = &item.details else { return Ok(Programmed::Skipped) };
-    let key = ObjectRef::new(&item.name.name).within(&item.name.namespace);
-    let has_deployment = ctx.stores.deployments.get(&key).is_some_and(|deployment| is_owned_by(&*deployment, item));
-    if let Some(child) = children.iter().find(|child| has_deployment && child.kind == "Secret") {
-        match certificates::ensure(ctx, item, child).await {
-            Err(WriteError::NotLeader) => return Err(WriteError::NotLeader),
-            Err(error) => return Ok(Programmed::Failed(format!("Secret {}: {}", child.name, error.user_message()))),
-            Ok(_) => {}
-        }
+    let has_deployment = ctx.stores.deployment_of(&item.name).is_some_and(|deployment| is_owned_by(&*deployment, item));
+    let Some(secret) = children.certificate.as_ref().filter(|_| has_deployment) else { return Ok(Programmed::Skipped) };
+    match about(secret, certificates::ensure(ctx, item, secret).await) {
+        Ok(()) | Err((_, WriteError::Foreign)) => Ok(Programmed::Skipped),
+        Err(failure) => failed(failure),
     }
-    Ok(Programmed::Skipped)
+}
+
+fn failed((child, error): (String, WriteError)) -> Result<Programmed, WriteError> {
+    match error {
+        WriteError::NotLeader => Err(error),
+        WriteError::Foreign => Ok(Programmed::Foreign(child)),
+        error => Ok(Programmed::Failed(format!("{child}: {}", error.user_message()))),
+    }
 }
 
 /// Returns the first object that must reach the pods before `item` and has not done so yet. A room depends on its

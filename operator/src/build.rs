@@ -21,7 +21,7 @@ use crate::dereference::{Pem, Snapshot, room_secrets};
 use crate::reason::{Reason, Validation};
 use crate::validate::{Findings, Refusal, sanitise_message};
 use crate::webhooks::{self, WebhookSecret};
-use crate::workload::{Child, PodDefaults, SecretHashes, certificate_name, children, selector_text};
+use crate::workload::{Children, PodDefaults, SecretHashes, Workload, certificate_name, children, selector_text};
 use crate::{ACCEPT_STORE_ANNOTATION, PAUSED_ANNOTATION};
 
 pub use plan::Plan;
@@ -52,6 +52,14 @@ pub struct Item {
     pub details: Details,
 }
 
+impl Item {
+    /// The Deployment of a service whose pods the operator manages.
+    pub fn workload(&self) -> Option<&Workload> {
+        let Details::Service { children, .. } = &self.details else { return None };
+        children.workload.as_ref()
+    }
+}
+
 /// The result of validating an object.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Verdict {
@@ -76,7 +84,7 @@ pub enum Details {
     /// A `MucService`.
     Service {
         /// The Kubernetes objects that the service owns.
-        children: Vec<Child>,
+        children: Box<Children>,
         /// Identifies the database or volume, for `status.database`. For PostgreSQL, it is a salted hash.
         database: Option<String>,
         /// The value of the annotation `warren.chat/accept-store`.
@@ -183,7 +191,7 @@ pub fn build_sites(
         let hashes = SecretHashes { dsn: dsn.as_deref(), token_key: token_key.as_deref() };
         let location = warren_crds::validate::database(service, declared);
         let details = Details::Service {
-            children: children(service, defaults, hashes),
+            children: Box::new(children(service, defaults, hashes)),
             database: if postgres.is_some() {
                 location.and_then(|location| seal(location.as_bytes()))
             } else {

@@ -23,7 +23,7 @@ use crate::api::WriteError;
 use crate::build::Item;
 use crate::children::{is_owned_by, may_adopt};
 use crate::engine::Context;
-use crate::workload::{Child, control_host};
+use crate::workload::control_host;
 
 /// The Secret's annotation that holds the date on which renewal is due.
 const RENEW_ANNOTATION: &str = "warren.chat/renew";
@@ -37,7 +37,7 @@ const CONFLICT_RETRY_DELAY: Duration = Duration::from_secs(1);
 /// The interval at which a certificate is checked for renewal.
 const RENEWAL_CHECK_INTERVAL: Duration = Duration::from_hours(12);
 
-type SecretData = BTreeMap<&'static str, ByteString>;
+type SecretData = BTreeMap<String, ByteString>;
 
 fn params(name: &str, days: i64, today: Date) -> Result<CertificateParams, rcgen::Error> {
     let day = |date: Date| {
@@ -72,7 +72,7 @@ fn issue(host: &str, existing_ca: Option<(String, String)>, today: Date) -> Resu
     let cert = leaf.signed_by(&key, &Issuer::new(ca, ca_key))?;
     let data =
         [("tls.crt", cert.pem()), ("tls.key", key.serialize_pem()), ("ca.crt", ca_cert), ("ca.key", ca_key_text)];
-    Ok(data.map(|(name, text)| (name, ByteString(text.into_bytes()))).into())
+    Ok(data.map(|(name, text)| (name.to_owned(), ByteString(text.into_bytes()))).into())
 }
 
 /// Generates a self-signed certificate for `name` and `other_name`. Returns the certificate and its key as PEM.
@@ -96,23 +96,23 @@ fn needs_renewal(secret: &Secret, today: Date) -> bool {
     !complete || renew.is_none_or(|renew| renew <= today)
 }
 
-/// Returns a merge patch that gives `secret` the labels and annotations of the metadata `wanted`, or `null` if it has
+/// Returns a merge patch that gives `secret` the labels and annotations of `wanted`, or `null` if it has
 /// them. The patch removes the others that the operator has set. Server-side apply would keep those, because the
 /// Secret was not created by an apply.
-fn metadata_patch(secret: &Secret, wanted: &Value) -> Value {
+fn metadata_patch(secret: &Secret, wanted: &Secret) -> Value {
     let managers = secret.managed_fields().iter().filter(|entry| entry.manager.as_deref() == Some(NAME));
     let managed: Vec<_> = managers.filter_map(|entry| entry.fields_v1.as_ref()?.0.get("f:metadata")).collect();
     let mut patch = Value::Null;
-    for (field, present) in [("labels", secret.labels()), ("annotations", secret.annotations())] {
-        for key in present.keys().filter(|key| *key != RENEW_ANNOTATION && wanted[field][*key].is_null()) {
+    for (field, present, wanted) in
+        [("labels", secret.labels(), wanted.labels()), ("annotations", secret.annotations(), wanted.annotations())]
+    {
+        for key in present.keys().filter(|key| *key != RENEW_ANNOTATION && !wanted.contains_key(*key)) {
             if managed.iter().any(|fields| fields[format!("f:{field}")][format!("f:{key}")].is_object()) {
                 patch["metadata"][field][key] = Value::Null;
             }
         }
-        for (key, value) in wanted[field].as_object().into_iter().flatten() {
-            if present.get(key).map(String::as_str) != value.as_str() {
-                patch["metadata"][field][key] = value.clone();
-            }
+        for (key, value) in wanted.iter().filter(|(key, value)| present.get(*key) != Some(*value)) {
+            patch["metadata"][field][key] = json!(value);
         }
     }
     patch
@@ -122,64 +122,65 @@ fn metadata_patch(secret: &Secret, wanted: &Value) -> Value {
 ///
 /// The admission plugin OwnerReferencesPermissionEnforcement demands the permission to delete the Secret, which the
 /// operator lacks. The service then uses the Secret without owning it.
-async fn adopt(ctx: &Context, item: &Item, child: &Child, secret: &Secret) -> Result<(), WriteError> {
+async fn adopt(ctx: &Context, item: &Item, child: &Secret, secret: &Secret) -> Result<(), WriteError> {
     let version = json!(secret.metadata.resource_version);
     if ctx.objects.last_applied(item, child).is_some_and(|(_, tried)| tried == version) {
         return Ok(());
     }
-    let owners = &child.body["metadata"]["ownerReferences"];
-    let patch = json!({"metadata": {"resourceVersion": version, "ownerReferences": owners}});
-    match ctx.writer.patch_child::<Secret>(&item.name.namespace, &child.name, &patch).await {
+    let patch = json!({"metadata": {"resourceVersion": version, "ownerReferences": child.owner_references()}});
+    match ctx.writer.patch_child::<Secret>(&item.name.namespace, &child.name_any(), &patch).await {
         Err(error) if error.is_forbidden() => {
-            tracing::info!(secret = child.name, %error, "cannot own an orphaned Secret; it will outlive the service");
+            tracing::info!(secret = child.name_any(), %error, "cannot own an orphaned Secret; it will outlive the service");
         }
         // The watch delivers the newer version.
         Err(error) if error.is_conflict() => {}
         result => result?,
     }
-    ctx.objects.record_applied(item, child, version);
+    ctx.objects.record_applied(item, child, (Value::Null, version));
     Ok(())
 }
 
-/// Creates, adopts or updates the Secret `child`, and renews its certificate. Returns `false` if the Secret belongs to
-/// somebody else.
-pub async fn ensure(ctx: &Context, item: &Item, child: &Child) -> Result<bool, WriteError> {
+/// Creates, adopts or updates the Secret `child`, and renews its certificate.
+pub async fn ensure(ctx: &Context, item: &Item, child: &Secret) -> Result<(), WriteError> {
     let (namespace, name) = (&item.name.namespace, &item.name.name);
     // Do nothing until the operator's watch on the Secret has reported whether it exists.
-    let Some(found) = ctx.secret(&(namespace.clone(), child.name.clone())) else { return Ok(true) };
-    let metadata = &child.body["metadata"];
-    let mut body = found.as_deref().map_or_else(|| child.body.clone(), |secret| metadata_patch(secret, metadata));
+    let Some(found) = ctx.secret(&(namespace.clone(), child.name_any())) else { return Ok(()) };
     if let Some(secret) = found.as_deref().filter(|secret| !is_owned_by(*secret, item)) {
         if !may_adopt(ctx, secret, item).await? {
-            return Ok(false);
+            return Err(WriteError::Foreign);
         }
         adopt(ctx, item, child, secret).await?;
     }
     ctx.requeue(item, RENEWAL_CHECK_INTERVAL);
     let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
     let is_due = found.as_ref().is_none_or(|secret| needs_renewal(secret, today));
+    let mut wanted = child.clone();
     if is_due {
         let data = issue(&control_host(namespace, name), found.as_deref().and_then(stored_ca), today)
             .map_err(|error| WriteError::Certificate(error.to_string()))?;
-        body["metadata"]["annotations"][RENEW_ANNOTATION] =
-            json!(today.saturating_add(VALIDITY_AND_RENEWAL_DAYS.1.days()).to_string());
-        body["data"] = json!(data);
+        let renewal = today.saturating_add(VALIDITY_AND_RENEWAL_DAYS.1.days());
+        wanted.annotations_mut().insert(RENEW_ANNOTATION.to_owned(), renewal.to_string());
+        wanted.data = Some(data);
     }
-    let written = match &found {
-        // Create instead of apply, so that a Secret that has appeared in the meantime is not overwritten.
-        None => ctx.writer.create::<Secret>(namespace, &body).await,
-        Some(_) if body.is_null() => Ok(()),
-        Some(secret) => {
-            body["metadata"]["resourceVersion"] = json!(secret.metadata.resource_version);
-            ctx.writer.patch_child::<Secret>(namespace, &child.name, &body).await
+    let written = if let Some(secret) = &found {
+        let mut patch = metadata_patch(secret, &wanted);
+        if is_due {
+            patch["data"] = json!(wanted.data);
+        } else if patch.is_null() {
+            return Ok(());
         }
+        patch["metadata"]["resourceVersion"] = json!(secret.metadata.resource_version);
+        ctx.writer.patch_child::<Secret>(namespace, &child.name_any(), &patch).await
+    } else {
+        // Create instead of apply, so that a Secret that has appeared in the meantime is not overwritten.
+        ctx.writer.create(namespace, &wanted).await
     };
     match written {
         Err(error) if error.is_conflict() => ctx.requeue(item, CONFLICT_RETRY_DELAY),
         Ok(()) if is_due => tracing::info!(namespace, name, "issued a certificate for the pods of a service"),
         written => written?,
     }
-    Ok(true)
+    Ok(())
 }
 
 #[cfg(test)]
@@ -189,11 +190,8 @@ mod tests {
     use warren_control::grpc::tls::ClientSide;
 
     fn secret(entries: &SecretData, renew: &str) -> Secret {
-        let mut secret: Secret =
-            serde_json::from_value(json!({"metadata": {"annotations": {RENEW_ANNOTATION: renew}}})).unwrap();
-        let data = entries.iter().map(|(key, text)| ((*key).to_owned(), text.clone()));
-        secret.data = Some(data.collect());
-        secret
+        serde_json::from_value(json!({"metadata": {"annotations": {RENEW_ANNOTATION: renew}}, "data": entries}))
+            .unwrap()
     }
 
     #[test]

@@ -1,6 +1,5 @@
 //! Applies, adopts and deletes the Kubernetes objects that a MucService owns: its children.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use k8s_openapi::api::apps::v1::Deployment;
@@ -17,7 +16,7 @@ use crate::build::Item;
 use crate::engine::Context;
 use crate::removal::is_declared;
 use crate::stores::{Cache, Stores};
-use crate::workload::{Child, optional_service_names};
+use crate::workload::{Children, Workload, optional_service_names};
 use crate::{NAME, certificates, protocol_change, trial};
 
 /// How often a MucService checks whether it is its turn to upgrade its pods to a new Warren release. Services upgrade
@@ -48,40 +47,35 @@ macro_rules! impl_child_kind {
 impl_child_kind!(Service: child_services, Deployment: deployments, NetworkPolicy: policies, PodDisruptionBudget: budgets);
 
 /// A result whose error includes the kind and name of the child object.
-type ChildResult<T> = Result<T, (String, WriteError)>;
+pub type ChildResult = Result<(), (String, WriteError)>;
 
-/// Applies the Kubernetes objects that a MucService owns (`children`), and deletes those that it no longer needs. If an
-/// existing object has a child's name but another owner, stops and returns that object's kind and name.
-pub async fn sync_children(ctx: &Context, item: &Item, children: &[Child]) -> ChildResult<Option<String>> {
-    for child in children {
-        let applied = match child.kind {
-            "Secret" => certificates::ensure(ctx, item, child).await,
-            "Service" => sync_child::<Service>(ctx, item, child).await,
-            "PodDisruptionBudget" => sync_child::<PodDisruptionBudget>(ctx, item, child).await,
-            "NetworkPolicy" => sync_child::<NetworkPolicy>(ctx, item, child).await,
-            _ => {
-                let interim = match trial::pending(ctx, item, child) {
-                    None => protocol_change::pending(ctx, item, child).await,
-                    trial => trial,
-                };
-                sync_child::<Deployment>(ctx, item, interim.as_ref().unwrap_or(child)).await
-            }
-        };
-        let name = format!("{} {}", child.kind, child.name);
-        match applied {
-            Ok(true) => {}
-            Ok(false) => return Ok(Some(name)),
-            Err(error) => return Err((name, error)),
-        }
+/// Adds the kind and name of `child` to an error.
+pub fn about<C: Resource<DynamicType = ()>>(child: &C, result: Result<(), WriteError>) -> ChildResult {
+    result.map_err(|error| (format!("{} {}", C::kind(&()), child.name_any()), error))
+}
+
+/// Applies the Kubernetes objects that a MucService owns, and deletes those that it no longer needs. Stops at the first
+/// error.
+pub async fn sync_children(ctx: &Context, item: &Item, children: &Children) -> ChildResult {
+    let Children { certificate, services, workload, policy, budget } = children;
+    if let Some(secret) = certificate {
+        about(secret, certificates::ensure(ctx, item, secret).await)?;
     }
+    sync_all(ctx, item, services).await?;
+    if let Some(workload) = workload {
+        about(&workload.deployment, sync_workload(ctx, item, workload).await)?;
+    }
+    sync_all(ctx, item, policy.as_slice()).await?;
+    sync_all(ctx, item, budget.as_slice()).await?;
+
     let name = &item.name.name;
-    prune_child::<Deployment>(ctx, item, name, children).await?;
-    for service in optional_service_names(name) {
-        prune_child::<Service>(ctx, item, &service, children).await?;
+    prune(ctx, item, name, workload.as_ref().map(|workload| &workload.deployment)).await?;
+    for name in optional_service_names(name) {
+        let wanted = services.iter().find(|service| service.name_any() == name);
+        prune(ctx, item, &name, wanted).await?;
     }
-    prune_child::<NetworkPolicy>(ctx, item, name, children).await?;
-    prune_child::<PodDisruptionBudget>(ctx, item, name, children).await?;
-    Ok(None)
+    prune(ctx, item, name, policy.as_ref()).await?;
+    prune(ctx, item, name, budget.as_ref()).await
 }
 
 /// Whether `item` is the controlling owner of `child`.
@@ -108,38 +102,50 @@ fn is_orphan_of<C: Resource>(child: &C, service: &str) -> bool {
         && has_label("app.kubernetes.io/instance", service)
 }
 
-/// Applies one child unless it is up to date. Returns `false` if an object of that name has another owner.
-async fn sync_child<C: ChildKind>(ctx: &Context, item: &Item, child: &Child) -> Result<bool, WriteError> {
-    let namespace = &item.name.namespace;
-    let cached = C::store(&ctx.stores).get(&ObjectRef::new(&child.name).within(namespace));
-    let last_applied = ctx.objects.last_applied(item, child);
-    if let (Some(existing), Some((body, version))) = (&cached, last_applied)
-        && body == child.body
-        && version == fingerprint(&**existing)
-    {
-        return Ok(true);
+async fn sync_all<C: ChildKind>(ctx: &Context, item: &Item, children: &[C]) -> ChildResult {
+    for child in children {
+        about(child, sync_child(ctx, item, child, json!(child)).await)?;
     }
-    let is_deployment = child.kind == "Deployment";
-    if is_deployment && cached.is_some() && (ctx.holds_back(item, child) || ctx.awaits_rollout_turn(item)) {
+    Ok(())
+}
+
+async fn sync_workload(ctx: &Context, item: &Item, workload: &Workload) -> Result<(), WriteError> {
+    if ctx.holds_back(item, &workload.deployment) || ctx.awaits_rollout_turn(item) {
         ctx.requeue(item, ROLLOUT_POLL_INTERVAL);
-        return Ok(true);
+        return Ok(());
     }
-    let mut body = child.body.clone();
-    if let Some(existing) = ctx.writer.read::<C>(namespace, &child.name).await? {
+    let interim = match trial::pending(ctx, item, workload) {
+        None => protocol_change::pending(ctx, item, workload).await,
+        trial => trial,
+    };
+    sync_child(ctx, item, &workload.deployment, interim.as_ref().unwrap_or(workload).body()).await
+}
+
+/// Applies `wanted`, the body of `child`, unless the object is up to date.
+async fn sync_child<C: ChildKind>(ctx: &Context, item: &Item, child: &C, wanted: Value) -> Result<(), WriteError> {
+    let namespace = &item.name.namespace;
+    let name = child.name_any();
+    if let Some(cached) = C::store(&ctx.stores).get(&ObjectRef::new(&name).within(namespace))
+        && let Some((body, version)) = ctx.objects.last_applied(item, child)
+        && body == wanted
+        && version == fingerprint(&*cached)
+    {
+        return Ok(());
+    }
+    let mut body = wanted.clone();
+    if let Some(existing) = ctx.writer.read::<C>(namespace, &name).await? {
         if !is_owned_by(&existing, item) {
             if !may_adopt(ctx, &existing, item).await? {
-                return Ok(false);
+                return Err(WriteError::Foreign);
             }
             // The write must fail if the object has gained an owner since it was read.
             body["metadata"]["resourceVersion"] = json!(existing.resource_version());
         }
-        if is_deployment {
-            preserve_replicas(&mut body, &json!(existing));
-        }
+        preserve_replicas(&mut body, &json!(existing));
     }
-    let applied: C = ctx.writer.apply_child(namespace, &child.name, &body).await?;
-    ctx.objects.record_applied(item, child, fingerprint(&applied));
-    Ok(true)
+    let applied: C = ctx.writer.apply_child(namespace, &name, &body).await?;
+    ctx.objects.record_applied(item, child, (wanted, fingerprint(&applied)));
+    Ok(())
 }
 
 /// Keeps the current replica count after `spec.replicas` is removed from the MucService.
@@ -158,19 +164,15 @@ fn preserve_replicas(body: &mut Value, existing: &Value) {
     }
 }
 
-/// Deletes the object `name` of kind `C`, unless `children` still lists it. An object with another owner is left alone.
-async fn prune_child<C: ChildKind>(ctx: &Context, item: &Item, name: &str, children: &[Child]) -> ChildResult<()> {
-    let kind = C::kind(&()).into_owned();
+/// Deletes the object `name`, unless it is `wanted` or has another owner.
+async fn prune<C: ChildKind>(ctx: &Context, item: &Item, name: &str, wanted: Option<&C>) -> ChildResult {
     let namespace = &item.name.namespace;
-    if children.iter().any(|child| child.kind == kind && child.name == name) {
+    let Some(found) = C::store(&ctx.stores).get(&ObjectRef::new(name).within(namespace)) else { return Ok(()) };
+    if wanted.is_some() || !is_owned_by(&*found, item) || found.meta().deletion_timestamp.is_some() {
         return Ok(());
     }
-    let found: Option<Arc<C>> = C::store(&ctx.stores).get(&ObjectRef::new(name).within(namespace));
-    if found.is_some_and(|found| is_owned_by(&*found, item) && found.meta().deletion_timestamp.is_none()) {
-        tracing::info!(kind, namespace, name, "deleting an object that the MucService no longer needs");
-        ctx.writer.delete::<C>(namespace, name).await.map_err(|error| (format!("{kind} {name}"), error))?;
-    }
-    Ok(())
+    tracing::info!(kind = %C::kind(&()), namespace, name, "deleting an object that the MucService no longer needs");
+    about(&*found, ctx.writer.delete::<C>(namespace, name).await)
 }
 
 /// Returns a value that changes when the child is edited: its generation, or its resource version if the kind has no

@@ -10,30 +10,28 @@ use std::sync::Arc;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Pod;
 use kube::ResourceExt;
-use kube::runtime::reflector::ObjectRef;
-use serde_json::json;
 
 use crate::build::Item;
 use crate::engine::Context;
 use crate::pods::readiness;
-use crate::workload::Child;
+use crate::workload::{Workload, recreate};
 
-/// Returns the Deployment to apply instead of `deployment`, while a new pod waits for the old ones.
-pub async fn pending(ctx: &Context, item: &Item, deployment: &Child) -> Option<Child> {
-    if !readiness::awaits_other_protocol(unready_new_pod(ctx, item, deployment)?).await {
+/// Returns the Deployment to apply instead of `wanted`, while a new pod waits for the old ones.
+pub async fn pending(ctx: &Context, item: &Item, wanted: &Workload) -> Option<Workload> {
+    if !readiness::awaits_other_protocol(unready_new_pod(ctx, item, wanted)?).await {
         return None;
     }
-    let mut deployment = deployment.clone();
-    deployment.body["spec"]["strategy"] = json!({"type": "Recreate"});
-    Some(deployment)
+    let mut interim = wanted.clone();
+    interim.deployment.spec.as_mut()?.strategy = Some(recreate());
+    Some(interim)
 }
 
-/// Returns the admin address of a running but unready pod that has the template of `deployment`. A pod of any other
+/// Returns the admin address of a running but unready pod that has the template of `wanted`. A pod of any other
 /// template proves nothing about the pods that would replace the old ones.
-fn unready_new_pod(ctx: &Context, item: &Item, deployment: &Child) -> Option<SocketAddr> {
-    let (applied, generation) = ctx.objects.last_applied(item, deployment)?;
-    let cached = ctx.stores.deployments.get(&ObjectRef::new(&deployment.name).within(&item.name.namespace))?;
-    if applied["spec"]["template"] != deployment.body["spec"]["template"]
+fn unready_new_pod(ctx: &Context, item: &Item, wanted: &Workload) -> Option<SocketAddr> {
+    let (applied, generation) = ctx.objects.last_applied(item, &wanted.deployment)?;
+    let cached = ctx.stores.deployment_of(&item.name)?;
+    if applied["spec"]["template"] != wanted.body()["spec"]["template"]
         || !has_updated_pod(&cached, generation.as_i64()?)
     {
         return None;

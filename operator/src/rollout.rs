@@ -17,7 +17,7 @@ use crate::apply::service_name;
 use crate::build::{Plan, Verdict};
 use crate::children::is_owned_by;
 use crate::reason::Validation;
-use crate::workload::{Child, RELEASE_ANNOTATION, SPEC_DIGEST_ANNOTATION};
+use crate::workload::{RELEASE_ANNOTATION, SPEC_DIGEST_ANNOTATION};
 
 /// The message for [`Rollout::HeldBack`].
 pub const HELD_BACK: &str = "the pods keep their image, because a new one could cut off a peer that relies on dialback; \
@@ -90,13 +90,6 @@ pub fn is_held_back(plan: &Plan, deployment: &Deployment) -> bool {
     peers.any(|peer| peer.verdict.is_refused_as(Validation::AuthUndecided))
 }
 
-/// Whether `child` has another image than the running `deployment`.
-pub fn changes_image(deployment: &Deployment, child: &Child) -> bool {
-    let pod = deployment.spec.as_ref().and_then(|spec| spec.template.spec.as_ref());
-    let image = pod.and_then(|pod| pod.containers.first()?.image.as_deref());
-    image != child.body["spec"]["template"]["spec"]["containers"][0]["image"].as_str()
-}
-
 /// Whether the operator will roll out new releases to this Deployment. Its MucService must be accepted, not paused, and
 /// not in `stuck`, the set of services whose Kubernetes objects cannot be applied.
 ///
@@ -109,29 +102,27 @@ fn receives_releases(deployment: &Deployment, plan: &Plan, stuck: &BTreeSet<Obje
     }) && !is_held_back(plan, deployment)
 }
 
-/// Whether the update of the Deployment `child` to a new release must wait for other services. Services roll out one at
+/// Whether the update of the Deployment `wanted` to a new release must wait for other services. Services roll out one at
 /// a time, ordered by namespace and name. `all` holds every Deployment that the operator manages.
 pub fn awaits_turn(
     plan: &Plan,
     stuck: &BTreeSet<ObjectName>,
     mut all: Vec<Arc<Deployment>>,
-    child: &Child,
-    namespace: &str,
+    wanted: &Deployment,
 ) -> bool {
     all.retain(|deployment| receives_releases(deployment, plan, stuck));
-    must_wait(&all, child, namespace)
+    must_wait(&all, wanted)
 }
 
-fn must_wait<D: Borrow<Deployment>>(all: &[D], child: &Child, namespace: &str) -> bool {
-    let wanted = |name: &str| child.body["metadata"]["annotations"][name].as_str().unwrap_or_default();
-    let release = wanted(RELEASE_ANNOTATION);
-    let is_this = |d: &Deployment| d.namespace().as_deref() == Some(namespace) && d.name_any() == child.name;
+fn must_wait<D: Borrow<Deployment>>(all: &[D], wanted: &Deployment) -> bool {
+    let release = annotation(wanted, RELEASE_ANNOTATION);
+    let order_key = |d: &Deployment| (d.namespace(), d.name_any());
+    let is_this = |d: &Deployment| order_key(d) == order_key(wanted);
     let Some(this) = all.iter().map(Borrow::<Deployment>::borrow).find(|d| is_this(d)) else { return false };
-    let is_edited = annotation(this, SPEC_DIGEST_ANNOTATION) != wanted(SPEC_DIGEST_ANNOTATION);
+    let is_edited = annotation(this, SPEC_DIGEST_ANNOTATION) != annotation(wanted, SPEC_DIGEST_ANNOTATION);
     if is_edited || annotation(this, RELEASE_ANNOTATION) == release {
         return false;
     }
-    let order_key = |d: &Deployment| (d.namespace(), d.name_any());
     all.iter().map(Borrow::<Deployment>::borrow).filter(|d| !is_this(d)).any(|other| {
         if annotation(other, RELEASE_ANNOTATION) == release {
             !is_settled(other)
@@ -159,9 +150,10 @@ mod tests {
         .unwrap()
     }
 
-    fn child(name: &str, release: &str, wanted: &str) -> Child {
-        let body = json!({"metadata": {"annotations": {RELEASE_ANNOTATION: release, SPEC_DIGEST_ANNOTATION: wanted}}});
-        Child { kind: "Deployment", name: name.to_owned(), body }
+    fn child(name: &str, release: &str, digest: &str) -> Deployment {
+        let mut child = deployment(name, release, 0);
+        child.annotations_mut().insert(SPEC_DIGEST_ANNOTATION.to_owned(), digest.to_owned());
+        child
     }
 
     #[test]
@@ -183,7 +175,7 @@ mod tests {
     #[test]
     fn services_roll_out_a_release_one_at_a_time() {
         let mut all = ["a", "b", "c"].map(|name| deployment(name, "1", 2));
-        let waits = |all: &[Deployment]| ["a", "b", "c"].map(|name| must_wait(all, &child(name, "2", "w"), "chat"));
+        let waits = |all: &[Deployment]| ["a", "b", "c"].map(|name| must_wait(all, &child(name, "2", "w")));
         assert_eq!(waits(&all), [false, true, true]);
         all[0] = deployment("a", "2", 1);
         assert_eq!(waits(&all), [false, true, true], "the first rollout is in progress");
@@ -196,15 +188,15 @@ mod tests {
     #[test]
     fn spec_change_and_new_service_roll_out_immediately() {
         let all = ["a", "b"].map(|name| deployment(name, "1", 2));
-        assert!(!must_wait(&all, &child("b", "2", "something else"), "chat"));
-        assert!(!must_wait(&all, &child("new", "2", "w"), "chat"));
+        assert!(!must_wait(&all, &child("b", "2", "something else")));
+        assert!(!must_wait(&all, &child("new", "2", "w")));
     }
 
     #[test]
     fn excluded_deployments_do_not_block_the_rollout() {
         let owned_deployment = |name: &str, uid: &str| {
             let mut deployment = deployment(name, "1", 2);
-            let owner = json!([{"apiVersion": "warren.chat/v1alpha1", "kind": "MucService", "name": name, "uid": uid,
+            let owner = json!([{"apiVersion": "warren.chat/v1", "kind": "MucService", "name": name, "uid": uid,
                 "controller": true}]);
             deployment.metadata.owner_references = serde_json::from_value(owner).unwrap();
             Arc::new(deployment)
@@ -245,7 +237,6 @@ mod tests {
                 &stuck,
                 vec![owned_deployment("a", uid), owned_deployment("b", "u")],
                 &child("b", "2", "w"),
-                "chat",
             )
         };
         let waits = |paused: bool, accepted: bool, uid: &str| waits_for(&[], paused, accepted, uid);
@@ -259,18 +250,18 @@ mod tests {
     #[test]
     fn pod_failure_after_a_rollout_does_not_block_others() {
         let mut all = [deployment("a", "2", 1), deployment("b", "1", 2)];
-        assert!(must_wait(&all, &child("b", "2", "w"), "chat"));
+        assert!(must_wait(&all, &child("b", "2", "w")));
         let done = json!([{"type": "Progressing", "status": "True", "reason": "NewReplicaSetAvailable"}]);
         all[0].status.as_mut().unwrap().conditions = serde_json::from_value(done).unwrap();
-        assert!(!must_wait(&all, &child("b", "2", "w"), "chat"));
+        assert!(!must_wait(&all, &child("b", "2", "w")));
     }
 
     #[test]
     fn failing_rollout_blocks_others_until_its_deadline() {
         let mut all = [deployment("a", "2", 0), deployment("b", "1", 2)];
-        assert!(must_wait(&all, &child("b", "2", "w"), "chat"));
+        assert!(must_wait(&all, &child("b", "2", "w")));
         let late = json!([{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded"}]);
         all[0].status.as_mut().unwrap().conditions = serde_json::from_value(late).unwrap();
-        assert!(!must_wait(&all, &child("b", "2", "w"), "chat"));
+        assert!(!must_wait(&all, &child("b", "2", "w")));
     }
 }

@@ -153,6 +153,11 @@ impl Watches {
 }
 
 impl Stores {
+    /// Returns the Deployment that has the name of the MucService `service`.
+    pub fn deployment_of(&self, service: &ObjectName) -> Option<Arc<Deployment>> {
+        self.deployments.get(&ObjectRef::new(&service.name).within(&service.namespace))
+    }
+
     /// Returns the pods of the MucService `service`.
     pub fn pods_of(&self, service: &ObjectName) -> Vec<Arc<Pod>> {
         let key = Some((service.namespace.clone(), service.name.clone()));

@@ -12,6 +12,7 @@ use data_encoding::HEXLOWER;
 use jid::BareJid;
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::ResourceExt;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, PercentEncode, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -38,7 +39,7 @@ const TOKEN_BYTES: usize = 24;
 pub struct WebhookSecret {
     /// The key that holds the token.
     pub token: SecretKeyRef,
-    metadata: Value,
+    metadata: ObjectMeta,
     url_without_token: String,
 }
 
@@ -56,11 +57,12 @@ pub fn secrets(room: &FederatedRoom, jid: &BareJid, public_url: &str) -> Vec<Web
     generated
         .map(|webhook| {
             let token = webhook.token(&resource);
-            let mut metadata = json!({
-                "name": token.name,
-                "labels": {"app.kubernetes.io/managed-by": NAME},
-                "annotations": {ANNOTATION: format!("{resource}/{}", webhook.name)},
-            });
+            let mut metadata = ObjectMeta {
+                name: Some(token.name.clone()),
+                labels: Some([("app.kubernetes.io/managed-by".to_owned(), NAME.to_owned())].into()),
+                annotations: Some([(ANNOTATION.to_owned(), format!("{resource}/{}", webhook.name))].into()),
+                ..ObjectMeta::default()
+            };
             inherited_metadata(&room.metadata).add_to(&mut metadata);
             WebhookSecret {
                 token,
@@ -117,7 +119,7 @@ async fn empty_unused(ctx: &Context, room: &ObjectName, used: &BTreeSet<String>)
 
 impl WebhookSecret {
     fn is_same_webhook(&self, secret: &Secret) -> bool {
-        secret.annotations().get(ANNOTATION).is_some_and(|value| self.metadata["annotations"][ANNOTATION] == **value)
+        secret.annotations().get(ANNOTATION) == self.metadata.annotations.as_ref().and_then(|own| own.get(ANNOTATION))
     }
 
     async fn write(&self, ctx: &Context, namespace: &str, existing: Option<&Secret>) -> Result<(), WriteError> {
@@ -125,16 +127,20 @@ impl WebhookSecret {
             Some(token) => String::from_utf8_lossy(&token.0).into_owned(),
             None => new_token()?,
         };
-        let bytes = |text: &str| ByteString(text.into());
-        let mut body = json!({"apiVersion": "v1", "kind": "Secret", "metadata": self.metadata, "data": {
-            &self.token.key: bytes(&token),
-            "url": bytes(&format!("{}/{}", self.url_without_token, escaped(&token))),
-            "urlWithoutToken": bytes(&self.url_without_token),
-        }});
-        let Some(existing) = existing else { return ctx.writer.create::<Secret>(namespace, &body).await };
+        let data = [
+            ("url", format!("{}/{}", self.url_without_token, escaped(&token))),
+            ("urlWithoutToken", self.url_without_token.clone()),
+            (self.token.key.as_str(), token),
+        ];
+        let data = data.map(|(key, text)| (key.to_owned(), ByteString(text.into_bytes())));
+        let wanted = Secret { metadata: self.metadata.clone(), data: Some(data.into()), ..Secret::default() };
+        let Some(existing) = existing else { return ctx.writer.create(namespace, &wanted).await };
+        let mut body = json!(wanted);
         let InheritedMetadata { labels, annotations } = inherited_metadata(&existing.metadata);
-        for (field, entries) in [("labels", labels), ("annotations", annotations)] {
-            for key in entries.keys().filter(|key| self.metadata[field][key].is_null()) {
+        for (field, present, wanted) in
+            [("labels", labels, wanted.labels()), ("annotations", annotations, wanted.annotations())]
+        {
+            for key in present.keys().filter(|key| !wanted.contains_key(*key)) {
                 body["metadata"][field][key] = Value::Null;
             }
         }

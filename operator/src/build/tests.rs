@@ -56,10 +56,9 @@ fn changed_dsn_changes_the_pod_template() {
     cluster.apply(Service, "chat/rooms", spec);
     let mut template = |dsn: &str| {
         cluster.set_secret("chat/db", Some(dsn));
-        let Details::Service { children, .. } = cluster.item("rooms").details else { panic!() };
-        let deployment = children.iter().find(|child| child.kind == "Deployment").unwrap();
-        assert!(!deployment.body.to_string().contains(dsn), "the Deployment contains only a hash of the DSN");
-        deployment.body["spec"]["template"].clone()
+        let deployment = cluster.item("rooms").workload().unwrap().body();
+        assert!(!deployment.to_string().contains(dsn), "the Deployment contains only a hash of the DSN");
+        deployment["spec"]["template"].clone()
     };
     let before = template("postgres://a:old@db/rooms");
     assert_eq!(template("postgres://a:old@db/rooms"), before);

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
+use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Secret;
 use tokio::sync::mpsc;
 use warren_model::{ObjectKind, ObjectName};
@@ -12,7 +13,7 @@ use super::Settings;
 use super::objects::Objects;
 use crate::api::Writer;
 use crate::apply::service_name;
-use crate::build::{Details, Item, Plan, ServiceKey};
+use crate::build::{Item, Plan, ServiceKey};
 use crate::dereference::Caches;
 use crate::metrics::Metrics;
 use crate::node_health::NodeHealth;
@@ -22,6 +23,7 @@ use crate::rollout;
 use crate::secrets::{SecretName, SecretWatches};
 use crate::stores::{Stores, Watches};
 use crate::webhooks::SecretIndex;
+use crate::workload::image_of;
 
 /// The limits on concurrent calls that apply objects to pods. A node stores concurrent calls in one commit.
 const APPLY_WORKERS: Workers = Workers { total: 64, per_namespace: 16 };
@@ -176,20 +178,17 @@ impl Context {
         self.objects.record_status(name, uid, version, status);
     }
 
-    /// Whether the Deployment `child` must wait, because it has a new image that would cut off a peer.
-    pub fn holds_back(&self, item: &Item, child: &crate::workload::Child) -> bool {
-        let key = kube::runtime::reflector::ObjectRef::new(&child.name).within(&item.name.namespace);
-        self.stores.deployments.get(&key).is_some_and(|running| {
-            rollout::changes_image(&running, child) && rollout::is_held_back(&self.plan(), &running)
-        })
+    /// Whether the Deployment `wanted` must wait, because it has a new image that would cut off a peer.
+    pub fn holds_back(&self, item: &Item, wanted: &Deployment) -> bool {
+        let running = self.stores.deployment_of(&item.name);
+        running.is_some_and(|it| image_of(&it) != image_of(wanted) && rollout::is_held_back(&self.plan(), &it))
     }
 
     /// Whether a service must delay its rollout of a new release until other services have completed theirs.
     pub fn awaits_rollout_turn(&self, item: &Item) -> bool {
-        let Details::Service { children, .. } = &item.details else { return false };
-        children.iter().find(|child| child.kind == "Deployment").is_some_and(|child| {
+        item.workload().is_some_and(|workload| {
             let (stuck, deployments) = (self.objects.stuck(), self.stores.deployments.state());
-            rollout::awaits_turn(&self.plan(), &stuck, deployments, child, &item.name.namespace)
+            rollout::awaits_turn(&self.plan(), &stuck, deployments, &workload.deployment)
         })
     }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use kube::{Resource, ResourceExt};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -13,7 +14,6 @@ use warren_model::{Generation, ObjectName};
 use crate::apply::Programmed;
 use crate::build::Item;
 use crate::diagnosis::PodFailure;
-use crate::workload::Child;
 
 /// The result of applying an object, from which its status is computed later.
 #[derive(Clone, Debug)]
@@ -40,7 +40,7 @@ struct State {
     /// `Priority::Edit`.
     edit: Option<Generation>,
     /// The last apply of each Kubernetes object that this MucService owns, keyed by kind and name.
-    children: HashMap<(&'static str, String), AppliedChild>,
+    children: HashMap<(String, String), AppliedChild>,
 }
 
 /// The state of each object in the plan.
@@ -72,14 +72,13 @@ impl Objects {
     }
 
     /// Returns the last apply of `child`, a Kubernetes object that the MucService `item` owns.
-    pub fn last_applied(&self, item: &Item, child: &Child) -> Option<AppliedChild> {
-        self.with(item, |state| state.children.get(&(child.kind, child.name.clone())).cloned())
+    pub fn last_applied(&self, item: &Item, child: &impl Resource<DynamicType = ()>) -> Option<AppliedChild> {
+        self.with(item, |state| state.children.get(&child_key(child)).cloned())
     }
 
     /// Records that `child` was applied, so that it is not applied again while it is unchanged.
-    pub fn record_applied(&self, item: &Item, child: &Child, fingerprint: Value) {
-        let key = (child.kind, child.name.clone());
-        self.with(item, |state| state.children.insert(key, (child.body.clone(), fingerprint)));
+    pub fn record_applied(&self, item: &Item, child: &impl Resource<DynamicType = ()>, applied: AppliedChild) {
+        self.with(item, |state| state.children.insert(child_key(child), applied));
     }
 
     /// Records whether a MucService is stuck: the operator cannot apply one of its Kubernetes objects, or an object of
@@ -160,6 +159,10 @@ impl Objects {
     }
 }
 
+fn child_key<C: Resource<DynamicType = ()>>(child: &C) -> (String, String) {
+    (C::kind(&()).into_owned(), child.name_any())
+}
+
 #[cfg(test)]
 mod tests {
     use serde_json::json;
@@ -185,8 +188,8 @@ mod tests {
     #[test]
     fn nothing_is_kept_about_a_deleted_or_replaced_object() {
         let (objects, old, new) = (Objects::default(), item("old", 1), item("new", 1));
-        let child = Child { kind: "Service", name: "chat".to_owned(), body: json!({}) };
-        objects.record_applied(&old, &child, json!(1));
+        let child = k8s_openapi::api::core::v1::Service::default();
+        objects.record_applied(&old, &child, (json!({}), json!(1)));
         assert!(objects.last_applied(&old, &child).is_some());
         assert!(objects.last_applied(&new, &child).is_none());
         objects.set_stuck(&new.name, true);

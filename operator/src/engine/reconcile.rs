@@ -190,10 +190,7 @@ async fn pod_failure(ctx: &Context, item: &Item) -> Option<PodFailure> {
             return Some(failure);
         }
     }
-    diagnose(
-        ctx.stores.deployments.get(&ObjectRef::new(&item.name.name).within(&item.name.namespace)).as_deref(),
-        &pods,
-    )
+    diagnose(ctx.stores.deployment_of(&item.name).as_deref(), &pods)
 }
 
 async fn report_outcome(ctx: &Context, outcome: &Outcome) -> Result<(), WriteError> {
@@ -295,19 +292,18 @@ fn room_counts(ctx: &Context, item: &Item) -> RoomCounts {
 
 fn rollout(ctx: &Context, outcome: &Outcome) -> Rollout {
     let item = &*outcome.item;
-    let Details::Service { children, .. } = &item.details else { return Rollout::Complete };
-    let Some(child) = children.iter().find(|child| child.kind == "Deployment") else { return Rollout::Complete };
+    let Some(workload) = item.workload() else { return Rollout::Complete };
     if outcome.programmed == Programmed::Skipped {
         return Rollout::Complete;
     }
-    if ctx.holds_back(item, child) {
+    if ctx.holds_back(item, &workload.deployment) {
         return Rollout::HeldBack;
     }
     if ctx.awaits_rollout_turn(item) {
         return Rollout::AwaitingTurn;
     }
-    let applied = ctx.objects.last_applied(item, child).filter(|(body, _)| *body == child.body);
-    let cached = ctx.stores.deployments.get(&ObjectRef::new(&child.name).within(&item.name.namespace));
+    let applied = ctx.objects.last_applied(item, &workload.deployment).filter(|(body, _)| *body == workload.body());
+    let cached = ctx.stores.deployment_of(&item.name);
     match (cached, applied.and_then(|(_, generation)| generation.as_i64())) {
         (Some(deployment), Some(generation)) => Rollout::of(&deployment, generation),
         _ => Rollout::InProgress,
@@ -316,8 +312,7 @@ fn rollout(ctx: &Context, outcome: &Outcome) -> Rollout {
 
 /// Returns the total, ready and updated replica counts of a service's Deployment.
 fn replicas(ctx: &Context, item: &Item) -> Option<[i32; 3]> {
-    let key = ObjectRef::new(&item.name.name).within(&item.name.namespace);
-    let status = ctx.stores.deployments.get(&key)?.status.clone()?;
+    let status = ctx.stores.deployment_of(&item.name)?.status.clone()?;
     let count = |n: Option<i32>| n.unwrap_or_default();
     Some([count(status.replicas), count(status.ready_replicas), count(status.updated_replicas)])
 }

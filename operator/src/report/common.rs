@@ -98,8 +98,7 @@ pub(super) fn explain_unreachable(observed: &Observed<'_>) -> (Reason, String) {
 }
 
 fn is_scaled_to_zero(item: &Item) -> bool {
-    let Details::Service { children, .. } = &item.details else { return false };
-    children.iter().any(|child| child.kind == "Deployment" && child.body["spec"]["replicas"] == 0)
+    item.workload().and_then(|workload| workload.deployment.spec.as_ref()?.replicas) == Some(0)
 }
 
 /// Returns a message suffix with the end of the service's announced maintenance window, or an empty string.

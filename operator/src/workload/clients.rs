@@ -3,17 +3,22 @@
 //! Plain HTTP has a separate Service, which is never exposed. If `publicUrl` uses HTTPS, a node assumes that each HTTP
 //! request has passed through a proxy that terminates TLS, and accepts passwords in it.
 
-use serde_json::{Value, json};
+use k8s_openapi::api::core::v1::{ContainerPort, EnvVar, Service, ServicePort};
+use k8s_openapi::api::networking::v1::{NetworkPolicyIngressRule, NetworkPolicyPeer};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, LabelSelectorRequirement};
+use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
+use kube::ResourceExt;
 use warren_crds::MucService;
 use warren_crds::clients::ClientsSpec;
-use warren_crds::workload::{ClientNodePorts, ServiceType};
+use warren_crds::workload::{ClientNodePorts, NetworkingSpec};
 
+use super::objects::{container_port, default, ingress, non_empty, service_port, var};
 use super::volumes::Volumes;
-use super::{Child, configure_load_balancer, metadata, selector, service_object_name};
+use super::{expose, service_object_name};
 
 /// How long a terminating pod keeps serving before it gets SIGTERM and disconnects its clients. Meanwhile kube-proxy and
 /// ingress controllers remove the pod, so that the clients' first attempt to reconnect reaches another one.
-pub(super) const DRAIN_SECONDS: u32 = 5;
+pub(super) const DRAIN_SECONDS: i64 = 5;
 
 /// A listener of the pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,13 +73,14 @@ impl Listener {
     }
 
     /// The entry for a Service. Its target is the port's name, so a pod that predates the listener gets no connections.
-    fn service_port(self) -> Value {
+    fn service_port(self, node_port: Option<i32>) -> ServicePort {
         let port = match self {
             Self::StartTls | Self::DirectTls => self.container_port(),
             Self::Http => 80,
             Self::Https => 443,
         };
-        json!({"name": self.name(), "port": port, "targetPort": self.name(), "protocol": "TCP"})
+        let target_port = Some(IntOrString::String(self.name().into()));
+        ServicePort { target_port, node_port, ..service_port(self.name(), port) }
     }
 
     fn node_port(self, ports: ClientNodePorts) -> Option<i32> {
@@ -101,83 +107,62 @@ pub(super) fn web_name(service: &str) -> String {
     service_object_name(service, "-web")
 }
 
-pub(super) fn container_ports(spec: &ClientsSpec) -> impl Iterator<Item = Value> {
-    Listener::open(spec)
-        .map(|listener| json!({"name": listener.name(), "containerPort": listener.container_port(), "protocol": "TCP"}))
+pub(super) fn container_ports(spec: &ClientsSpec) -> impl Iterator<Item = ContainerPort> {
+    Listener::open(spec).map(|listener| container_port(listener.name(), listener.container_port()))
 }
 
-/// The variables with the listeners' addresses. `[::]` accepts both IP families, on any cluster.
-pub(super) fn listener_env(spec: &ClientsSpec) -> [Value; 4] {
-    Listener::ALL.map(|listener| {
+/// Returns the variables for the listeners, the certificate and the key for refresh tokens, and mounts those files.
+pub(super) fn environment(spec: &ClientsSpec, volumes: &mut Volumes) -> Vec<EnvVar> {
+    let mut env = Vec::from(Listener::ALL.map(|listener| {
+        // `[::]` accepts both IP families, on any cluster.
         let address = if listener.is_open(spec) { format!("[::]:{}", listener.container_port()) } else { "off".into() };
-        json!({"name": listener.variable(), "value": address})
-    })
-}
-
-/// Mounts the certificate and the key for refresh tokens, and returns the variables with their paths.
-pub(super) fn mount_secrets(spec: &ClientsSpec, volumes: &mut Volumes) -> Vec<Value> {
-    let mut paths = Vec::new();
+        var(listener.variable(), address)
+    }));
     if let Some(tls) = &spec.tls {
         let [cert, key] = volumes.mount_keys("client-tls", &tls.secret_name, ["tls.crt", "tls.key"]);
-        paths.extend([("WARREN_C2S_CERT", cert), ("WARREN_C2S_KEY", key)]);
+        env.extend([var("WARREN_C2S_CERT", cert), var("WARREN_C2S_KEY", key)]);
     }
     if let Some(reference) = spec.oidc.as_ref().and_then(|oidc| oidc.token_key_secret_ref.as_ref()) {
-        paths.push(("WARREN_TOKEN_KEY", volumes.mount_key_as("token-key", reference, "key")));
+        env.push(var("WARREN_TOKEN_KEY", volumes.mount_key_as("token-key", reference, "key")));
     }
-    paths.into_iter().map(|(name, path)| json!({"name": name, "value": path})).collect()
+    env
 }
 
 /// Builds the Service for a proxy, and the Service for clients unless it would have no port.
-pub(super) fn services(service: &MucService, spec: &ClientsSpec) -> Vec<Child> {
-    let name = service.metadata.name.as_deref().unwrap_or_default();
-    let networking = spec.networking.clone().unwrap_or_default();
-    let build = |name: String, annotations: Value, mut spec: Value| {
-        let mut metadata = metadata(service, &name);
-        metadata["annotations"] = annotations;
-        spec["selector"] = selector(service);
-        spec["ipFamilyPolicy"] = json!(networking.ip_family_policy);
-        let body = json!({"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec});
-        Child { kind: "Service", name, body }
-    };
-    let web = json!({"type": ServiceType::ClusterIP, "ports": [Listener::Http.service_port()]});
-    let mut all = vec![build(web_name(name), json!(networking.web.clone().unwrap_or_default().annotations), web)];
+pub(super) fn services(service: &MucService, spec: &ClientsSpec) -> Vec<Service> {
+    let name = service.name_any();
+    let given = spec.networking.clone().unwrap_or_default();
+    let ip_family_policy = given.ip_family_policy;
+    let web = NetworkingSpec { annotations: given.web.unwrap_or_default().annotations, ip_family_policy, ..default() };
+    let mut all = vec![expose(service, web_name(&name), vec![Listener::Http.service_port(None)], web)];
 
     let exposed = Listener::open(spec).filter(|listener| *listener != Listener::Http || allows_plaintext(spec));
-    let ports: Vec<_> = exposed
-        .map(|listener| {
-            let mut port = listener.service_port();
-            if let Some(node_port) = networking.node_ports.and_then(|ports| listener.node_port(ports)) {
-                port["nodePort"] = json!(node_port);
-            }
-            port
-        })
-        .collect();
-    if !ports.is_empty() {
-        let mut clients = json!({"type": networking.service_type, "ports": ports});
-        if networking.service_type != ServiceType::ClusterIP {
-            clients["externalTrafficPolicy"] = json!(networking.external_traffic_policy);
-        }
-        configure_load_balancer(
-            &mut clients,
-            networking.load_balancer_class.as_deref(),
-            &networking.load_balancer_source_ranges,
-        );
-        all.push(build(clients_name(name), json!(networking.annotations), clients));
-    }
+    let node_ports = given.node_ports.unwrap_or_default();
+    let ports = exposed.map(|listener| listener.service_port(listener.node_port(node_ports)));
+    let networking = NetworkingSpec {
+        service_type: given.service_type,
+        external_traffic_policy: given.external_traffic_policy,
+        load_balancer_class: given.load_balancer_class,
+        load_balancer_source_ranges: given.load_balancer_source_ranges,
+        annotations: given.annotations,
+        ip_family_policy,
+        ..default()
+    };
+    all.extend(non_empty(ports.collect()).map(|ports| expose(service, clients_name(&name), ports, networking)));
     all
 }
 
 /// The NetworkPolicy's rule for each listener.
-pub(super) fn ingress_rules(spec: &ClientsSpec) -> impl Iterator<Item = Value> {
+pub(super) fn ingress_rules(spec: &ClientsSpec) -> impl Iterator<Item = NetworkPolicyIngressRule> {
     let web = spec.networking.as_ref().and_then(|networking| networking.web.as_ref());
-    let namespaces = web.map(|web| web.allowed_namespaces.as_slice()).unwrap_or_default();
+    let proxies = web.and_then(|web| non_empty(web.allowed_namespaces.clone())).map(|names| {
+        let key = "kubernetes.io/metadata.name".into();
+        let is_listed = LabelSelectorRequirement { key, operator: "In".into(), values: Some(names) };
+        let namespaces = LabelSelector { match_expressions: Some(vec![is_listed]), ..default() };
+        NetworkPolicyPeer { namespace_selector: Some(namespaces), ..default() }
+    });
     Listener::open(spec).map(move |listener| {
-        let mut rule = json!({"ports": [{"protocol": "TCP", "port": listener.container_port()}]});
-        if listener == Listener::Http && !namespaces.is_empty() {
-            let is_listed = json!({"key": "kubernetes.io/metadata.name", "operator": "In", "values": namespaces});
-            rule["from"] = json!([{"namespaceSelector": {"matchExpressions": [is_listed]}}]);
-        }
-        rule
+        ingress(listener.container_port(), if listener == Listener::Http { proxies.clone() } else { None })
     })
 }
 

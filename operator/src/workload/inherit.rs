@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use serde_json::{Value, json};
 
 /// Key prefixes, with their subdomains, that belong to Kubernetes, to Warren or to a deployment tool. A tool would adopt
 /// or prune an object that has its keys, and many of their values change with each release.
@@ -40,12 +39,10 @@ pub struct InheritedMetadata {
 
 impl InheritedMetadata {
     /// Adds the entries to the `metadata` of an object, whose own entries take precedence.
-    pub fn add_to(&self, metadata: &mut Value) {
-        for (field, entries) in [("labels", &self.labels), ("annotations", &self.annotations)] {
+    pub fn add_to(self, metadata: &mut ObjectMeta) {
+        for (own, entries) in [(&mut metadata.labels, self.labels), (&mut metadata.annotations, self.annotations)] {
             for (key, value) in entries {
-                if metadata[field][key].is_null() {
-                    metadata[field][key] = json!(value);
-                }
+                own.get_or_insert_default().entry(key).or_insert(value);
             }
         }
     }

@@ -1,10 +1,7 @@
 //! Tests the child objects that are built for a `MucService`.
 
 use super::*;
-use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::Service;
-use k8s_openapi::api::networking::v1::NetworkPolicy;
-use k8s_openapi::api::policy::v1::PodDisruptionBudget;
+use serde_json::{Value, json};
 use warren_crds::workload::ENV;
 
 #[allow(clippy::needless_pass_by_value, reason = "callers pass a json! literal")]
@@ -12,17 +9,15 @@ fn service(more: Value) -> MucService {
     let mut spec = json!({"domain": "rooms.lit", "homeDomains": ["lit"],
         "transport": {"component": {"host": "h", "port": 1, "secretRef": {"name": "s", "key": "k"}}}});
     spec.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-    serde_json::from_value(json!({"apiVersion": "warren.chat/v1alpha1", "kind": "MucService",
-        "metadata": {"name": "chat", "namespace": "a", "uid": "u"}, "spec": spec}))
-    .unwrap()
+    serde_json::from_value(json!({"metadata": {"name": "chat", "namespace": "a", "uid": "u"}, "spec": spec})).unwrap()
 }
 
-fn children(service: &MucService, image: &str, dsn: Option<&str>) -> Vec<Child> {
-    super::children(
-        service,
-        &PodDefaults { image: image.to_owned(), ..PodDefaults::default() },
-        SecretHashes { dsn, token_key: None },
-    )
+fn children(service: &MucService) -> Children {
+    super::children(service, &PodDefaults { image: "i".to_owned(), ..default() }, default())
+}
+
+fn deployment(service: &MucService) -> Value {
+    children(service).workload.unwrap().body()
 }
 
 fn postgres() -> Value {
@@ -31,40 +26,33 @@ fn postgres() -> Value {
 
 #[test]
 fn service_without_a_store_gets_only_the_control_service() {
-    let children = children(&service(json!({})), "image", None);
-    let [control] = children.as_slice() else { panic!("{children:?}") };
-    let control: Service = serde_json::from_value(control.body.clone()).unwrap();
+    let children = children(&service(json!({})));
+    let control = children.services[0].clone();
+    assert_eq!(children, Children { services: vec![control.clone()], ..default() });
     let spec = control.spec.unwrap();
     assert_eq!((spec.selector, spec.cluster_ip.as_deref()), (None, Some("None")));
     assert_eq!(control.metadata.labels.unwrap()[CONTROL_LABEL], "chat");
 }
 
 #[test]
-fn deployment_matches_the_kubernetes_schema() {
+fn deployment_runs_the_image_and_selects_its_own_pods() {
     let mut more = postgres();
-    more["resources"] = json!({"requests": {"cpu": "500m"}, "limits": {"memory": "1Gi"}});
     more["replicas"] = json!(3);
-    let deployment = children(&service(more), "warren/muc-node:1", None).remove(1);
-    let read: Deployment = serde_json::from_value(deployment.body.clone()).unwrap();
-    // Deserialise the body into the typed Deployment and serialise it again. A misspelt field would be lost on the way.
-    let mut written = serde_json::to_value(&read).unwrap();
-    written["apiVersion"] = json!("apps/v1");
-    written["kind"] = json!("Deployment");
-    assert_eq!(written, deployment.body);
+    let read = children(&service(more)).workload.unwrap().deployment;
+    // The Deployment references the Secret and does not contain its value.
+    assert!(json!(read).to_string().contains(r#""secretKeyRef":{"key":"dsn","name":"db"}"#));
     let spec = read.spec.unwrap();
     assert_eq!(spec.replicas, Some(3));
     let pod = spec.template.spec.unwrap();
     assert_eq!(pod.automount_service_account_token, Some(false));
-    assert_eq!(pod.containers[0].image.as_deref(), Some("warren/muc-node:1"));
+    assert_eq!(pod.containers[0].image.as_deref(), Some("i"));
     assert_eq!(spec.selector.match_labels, spec.template.metadata.unwrap().labels, "it selects its own pods");
     let owner = &read.metadata.owner_references.unwrap()[0];
     assert_eq!((owner.uid.as_str(), owner.controller), ("u", Some(true)));
-    // The Deployment references the Secret and does not contain its value.
-    assert!(deployment.body.to_string().contains(r#""secretKeyRef":{"key":"dsn","name":"db"}"#));
 }
 
-fn env(deployment: &Child) -> Vec<(String, String)> {
-    let all = &deployment.body["spec"]["template"]["spec"]["containers"][0]["env"];
+fn env(deployment: &Value) -> Vec<(String, String)> {
+    let all = &deployment["spec"]["template"]["spec"]["containers"][0]["env"];
     let text = |v: &Value| v.as_str().map_or_else(|| v.to_string(), ToOwned::to_owned);
     let value = |e: &Value| text(if e["value"].is_null() { &e["valueFrom"] } else { &e["value"] });
     all.as_array().unwrap().iter().map(|e| (text(&e["name"]), value(e))).collect()
@@ -72,7 +60,7 @@ fn env(deployment: &Child) -> Vec<(String, String)> {
 
 #[test]
 fn postgres_pods_are_configured_for_the_mesh() {
-    let deployment = children(&service(postgres()), "i", None).remove(1);
+    let deployment = deployment(&service(postgres()));
     let env = env(&deployment);
     let at = |name: &str| env.iter().position(|(n, _)| n == name).unwrap_or_else(|| panic!("{name}: {env:?}"));
     let value = |name: &str| env[at(name)].1.as_str();
@@ -81,7 +69,7 @@ fn postgres_pods_are_configured_for_the_mesh() {
     assert_eq!(value("WARREN_MESH_ADDRESS"), "$(POD_IP):9182");
     assert!(at("POD_IP") < at("WARREN_MESH_ADDRESS"), "only earlier variables are expanded");
     assert_eq!(value("WARREN_MESH_NAME"), control_host("a", "chat"), "the name in the shared certificate");
-    let pod = &deployment.body["spec"]["template"]["spec"];
+    let pod = &deployment["spec"]["template"]["spec"];
     let container = &pod["containers"][0];
     assert!(
         container["ports"]
@@ -95,33 +83,32 @@ fn postgres_pods_are_configured_for_the_mesh() {
 
 #[test]
 fn pods_get_a_network_policy_and_replicated_ones_a_disruption_budget() {
-    let kinds = |more: Value| children(&service(more), "i", None).iter().map(|c| c.kind).collect::<Vec<_>>();
+    let kinds = |more: Value| {
+        let all = children(&service(more));
+        (all.policy.is_some(), all.budget.is_some())
+    };
     let with = |replicas: i32| {
         let mut more = postgres();
         more["replicas"] = json!(replicas);
         more
     };
-    let several = ["Service", "Deployment", "NetworkPolicy", "PodDisruptionBudget"];
-    assert_eq!(kinds(with(2)), several);
-    assert_eq!(kinds(postgres()), several, "an autoscaler may run several pods");
-    assert_eq!(kinds(with(1)), several[..3]);
-    let sqlite = json!({"store": {"sqlite": {"claimName": "rooms"}}, "tls": {"secretName": "certs"}});
-    assert_eq!(kinds(sqlite), several[..3]);
+    assert_eq!(kinds(with(2)), (true, true));
+    assert_eq!(kinds(postgres()), (true, true), "an autoscaler may run several pods");
+    assert_eq!(kinds(with(1)), (true, false));
+    assert_eq!(kinds(json!({"store": {"sqlite": {"claimName": "rooms"}}})), (true, false));
 
-    let all = children(&service(with(3)), "i", None);
+    let all = children(&service(with(3)));
+    let [control, deployment, policy, budget] =
+        [json!(all.services[0]), all.workload.unwrap().body(), json!(all.policy), json!(all.budget)];
     let labels = json!({"app.kubernetes.io/name": "muc-node", "app.kubernetes.io/instance": "chat"});
-    assert_eq!(all[1].body["spec"]["template"]["metadata"]["labels"], labels);
-    let read: PodDisruptionBudget = serde_json::from_value(all[3].body.clone()).unwrap();
-    assert_eq!(serde_json::to_value(&read).unwrap(), all[3].body, "no field is misspelt");
+    assert_eq!(deployment["spec"]["template"]["metadata"]["labels"], labels);
     assert_eq!(
-        all[3].body["spec"],
+        budget["spec"],
         json!({"maxUnavailable": 1, "unhealthyPodEvictionPolicy": "AlwaysAllow", "selector": {"matchLabels": labels}})
     );
-    let read: NetworkPolicy = serde_json::from_value(all[2].body.clone()).unwrap();
-    assert_eq!(serde_json::to_value(&read).unwrap(), all[2].body, "no field is misspelt");
     let operator = json!({"app.kubernetes.io/name": "warren-operator"});
     assert_eq!(
-        all[2].body["spec"],
+        policy["spec"],
         json!({
             "podSelector": {"matchLabels": labels},
             "policyTypes": ["Ingress"],
@@ -133,9 +120,9 @@ fn pods_get_a_network_policy_and_replicated_ones_a_disruption_budget() {
             ],
         })
     );
-    for child in &all {
-        assert_eq!(child.body["metadata"]["ownerReferences"][0]["uid"], "u", "{}", child.kind);
-        assert_eq!(child.body["metadata"]["namespace"], "a");
+    for child in [control, deployment, policy, budget] {
+        assert_eq!(child["metadata"]["ownerReferences"][0]["uid"], "u", "{child}");
+        assert_eq!(child["metadata"]["namespace"], "a");
     }
 }
 
@@ -148,8 +135,8 @@ fn pod_template_settings_reach_the_deployment() {
         "tolerations": [{"key": "chat", "operator": "Exists"}], "imagePullSecrets": [{"name": "registry"}],
         "priorityClassName": "high", "affinity": {"nodeAffinity": {}},
     });
-    let deployment = children(&service(more), "i", None).remove(1);
-    let read: Deployment = serde_json::from_value(deployment.body.clone()).unwrap();
+    let deployment = deployment(&service(more));
+    let read: k8s_openapi::api::apps::v1::Deployment = serde_json::from_value(deployment.clone()).unwrap();
     let template = read.spec.unwrap().template;
     assert_eq!(template.metadata.unwrap().annotations.unwrap()["a"], "b");
     let pod = template.spec.unwrap();
@@ -171,44 +158,42 @@ fn pod_template_settings_reach_the_deployment() {
 fn certificate_secret_is_generated_without_spec_tls() {
     let mut more = postgres();
     more.as_object_mut().unwrap().remove("tls");
-    let children = children(&service(more), "i", None);
-    let kinds: Vec<_> = children.iter().map(|child| (child.kind, child.name.as_str())).collect();
-    assert_eq!(kinds[1..3], [("Secret", "chat-control-tls"), ("Deployment", "chat")]);
-    let volume = &children[2].body["spec"]["template"]["spec"]["volumes"][0]["secret"];
+    let children = children(&service(more));
+    assert_eq!(children.certificate.unwrap().name_any(), "chat-control-tls");
+    let volume = &children.workload.unwrap().body()["spec"]["template"]["spec"]["volumes"][0]["secret"];
     assert_eq!(volume["secretName"], "chat-control-tls");
     assert!(!volume.to_string().contains("ca.key"), "pods must not mount the CA's key");
 }
 
 #[test]
 fn unset_replicas_are_omitted_from_the_deployment() {
-    let deployment = children(&service(postgres()), "i", None).remove(1);
-    assert!(deployment.body["spec"].get("replicas").is_none());
+    let deployment = deployment(&service(postgres()));
+    assert!(deployment["spec"].get("replicas").is_none());
 }
 
 #[test]
 fn s2s_mode_exposes_the_server_port() {
     let more = json!({"transport": {"s2s": {"tls": {"secretName": "rooms-tls"}}}, "tls": {"secretName": "certs"},
         "store": {"sqlite": {"claimName": "rooms"}}, "networking": {"serviceType": "LoadBalancer", "annotations": {"a": "b"}}});
-    let children = children(&service(more), "i", None);
-    let [_, public, deployment, policy] = &children[..] else { panic!("{children:?}") };
-    let read: Service = serde_json::from_value(public.body.clone()).unwrap();
-    assert_eq!(serde_json::to_value(&read).unwrap(), public.body, "no field is misspelt");
-    let spec = read.spec.unwrap();
-    assert_eq!((public.name.as_str(), spec.type_.as_deref()), ("chat", Some("LoadBalancer")));
+    let children = children(&service(more));
+    let read = children.services[1].clone();
+    let deployment = &children.workload.unwrap().body();
+    let spec = read.spec.clone().unwrap();
+    assert_eq!((read.name_any().as_str(), spec.type_.as_deref()), ("chat", Some("LoadBalancer")));
     assert_eq!(read.metadata.annotations.unwrap()["a"], "b");
-    let pod = &deployment.body["spec"]["template"];
+    let pod = &deployment["spec"]["template"];
     assert_eq!(json!(spec.selector), pod["metadata"]["labels"]);
     assert_eq!(pod["spec"]["volumes"][1]["secret"]["secretName"], "rooms-tls");
     let env = env(deployment);
     assert!(env.contains(&("WARREN_S2S_CERT".to_owned(), "/etc/warren/server-tls/tls.crt".to_owned())), "{env:?}");
-    assert_eq!(policy.body["spec"]["ingress"][3], json!({"ports": [{"protocol": "TCP", "port": 5269}]}));
+    assert_eq!(json!(children.policy)["spec"]["ingress"][3], json!({"ports": [{"protocol": "TCP", "port": 5269}]}));
 }
 
 #[test]
 fn sqlite_uses_recreate_and_no_mesh() {
     let more = json!({"store": {"sqlite": {"claimName": "rooms"}}, "tls": {"secretName": "certs"}});
-    let deployment = children(&service(more), "i", None).remove(1);
-    assert_eq!(deployment.body["spec"]["strategy"]["type"], "Recreate");
+    let deployment = deployment(&service(more));
+    assert_eq!(deployment["spec"]["strategy"]["type"], "Recreate");
     assert!(env(&deployment).iter().all(|(name, _)| !name.contains("MESH")), "a single node needs no mesh");
 }
 
@@ -226,9 +211,7 @@ fn services_get_valid_and_distinct_names_for_every_name_of_a_muc_service() {
 }
 
 fn pod_spec(more: Value, defaults: &PodDefaults) -> Value {
-    let deployment =
-        super::children(&service(more), defaults, SecretHashes::default()).into_iter().find(|c| c.kind == "Deployment");
-    deployment.unwrap().body["spec"]["template"]["spec"].take()
+    super::children(&service(more), defaults, default()).workload.unwrap().body()["spec"]["template"]["spec"].take()
 }
 
 fn variable<'a>(pod: &'a Value, name: &str) -> &'a Value {
@@ -238,8 +221,10 @@ fn variable<'a>(pod: &'a Value, name: &str) -> &'a Value {
 /// A changed template restarts the pods of every service after an operator upgrade, and needs an upgrade note.
 #[test]
 fn pod_template_of_an_existing_service_is_unchanged() {
-    let deployment = children(&service(postgres()), "i", Some("dsn")).remove(1);
-    let template = &deployment.body["spec"]["template"];
+    let defaults = PodDefaults { image: "i".to_owned(), ..default() };
+    let all = super::children(&service(postgres()), &defaults, SecretHashes { dsn: Some("dsn"), token_key: None });
+    let deployment = all.workload.unwrap().body();
+    let template = &deployment["spec"]["template"];
     assert_eq!(&digest(template)[..16], "800a33d6aa91fd80", "{template:#}");
 }
 
@@ -260,7 +245,7 @@ fn fixed_ids_are_omitted_by_the_service_or_else_by_the_operator() {
     let omitted = json!({"runAsNonRoot": true, "seccompProfile": {"type": "RuntimeDefault"}});
     assert_eq!([context(Some(true), false), context(None, true)], [omitted.clone(), omitted]);
     for fixed in [context(None, false), context(Some(false), true)] {
-        assert_eq!(["runAsUser", "runAsGroup", "fsGroup"].map(|field| &fixed[field]), [RUN_AS_ID; 3]);
+        assert_eq!(["runAsUser", "runAsGroup", "fsGroup"].map(|field| &fixed[field]), [65532; 3]);
     }
 }
 
@@ -285,8 +270,8 @@ fn node_port_service_gets_its_port_and_traffic_policy() {
     let mut more = postgres();
     more["transport"] = json!({"s2s": {}});
     more["networking"] = json!({"serviceType": "NodePort", "nodePort": 30269, "externalTrafficPolicy": "Local"});
-    let public = children(&service(more), "i", None).remove(1);
-    let spec = &public.body["spec"];
+    let public = json!(children(&service(more)).services[1]);
+    let spec = &public["spec"];
     assert_eq!([&spec["type"], &spec["externalTrafficPolicy"]], ["NodePort", "Local"]);
     assert_eq!(spec["ports"][0]["nodePort"], 30269);
 }
@@ -299,7 +284,7 @@ fn labels_service_account_and_zone_spread_reach_the_pods() {
         "serviceAccountName": "rooms",
         "topologySpreadConstraints": [{"maxSkew": 1, "topologyKey": "zone", "whenUnsatisfiable": "DoNotSchedule"}],
     });
-    let deployment = children(&service(more), "i", None).remove(1).body;
+    let deployment = deployment(&service(more));
     let template = &deployment["spec"]["template"];
     assert_eq!(template["metadata"]["labels"]["team"], "chat");
     assert_eq!(template["metadata"]["labels"]["app.kubernetes.io/name"], "muc-node");
@@ -313,7 +298,7 @@ fn labels_service_account_and_zone_spread_reach_the_pods() {
 #[test]
 fn metadata_of_tools_changes_no_child() {
     let mut chat = service(postgres());
-    let plain = children(&chat, "i", None);
+    let plain = children(&chat);
     let keys = [
         "app.kubernetes.io/instance",
         "app.kubernetes.io/managed-by",
@@ -330,7 +315,7 @@ fn metadata_of_tools_changes_no_child() {
     ];
     chat.metadata.labels = Some(keys.map(|key| (key.to_owned(), "x".to_owned())).into());
     chat.metadata.annotations.clone_from(&chat.metadata.labels);
-    assert_eq!(children(&chat, "i", None), plain);
+    assert_eq!(children(&chat), plain);
 }
 
 #[test]
@@ -338,10 +323,10 @@ fn pods_inherit_metadata_unless_the_template_sets_it() {
     let mut more = postgres();
     more["podTemplate"] = json!({"labels": {"team": "own"}, "annotations": {"team": "own"}});
     let mut chat = service(more);
-    let plain = children(&chat, "i", None).remove(1).body;
+    let plain = deployment(&chat);
     chat.metadata.labels = Some(["team", "overwhelm.sh/cost"].map(|key| (key.to_owned(), "x".to_owned())).into());
     chat.metadata.annotations.clone_from(&chat.metadata.labels);
-    let deployment = children(&chat, "i", None).remove(1).body;
+    let deployment = deployment(&chat);
     for field in ["labels", "annotations"] {
         let pod = &deployment["spec"]["template"]["metadata"][field];
         assert_eq!([&pod["team"], &pod["overwhelm.sh/cost"]], ["own", "x"]);
@@ -350,7 +335,14 @@ fn pods_inherit_metadata_unless_the_template_sets_it() {
 }
 
 #[test]
+fn misspelt_affinity_reaches_the_api_server() {
+    let mut more = postgres();
+    more["podTemplate"] = json!({"affinity": {"nodeAfinity": {}}});
+    assert_eq!(pod_spec(more, &default())["affinity"], json!({"nodeAfinity": {}}));
+}
+
+#[test]
 fn control_service_declares_the_mesh_port() {
-    let control = children(&service(postgres()), "i", None).remove(0).body;
+    let control = json!(children(&service(postgres())).services[0]);
     assert_eq!(control["spec"]["ports"][1]["port"], MESH_PORT);
 }

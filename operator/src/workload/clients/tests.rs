@@ -1,26 +1,25 @@
 //! Tests the objects that expose the listeners for direct clients.
 
-use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::Service;
-use k8s_openapi::api::networking::v1::NetworkPolicy;
+use serde_json::{Value, json};
 use warren_crds::workload::{CLIENT_ENV, ENV};
 
 use super::*;
 use crate::workload::{PodDefaults, SecretHashes, children, optional_service_names};
 
 /// Builds the children of a service on PostgreSQL that has these `clients` fields and no transport.
-fn build(mut clients: Value, edit: impl FnOnce(&mut Value)) -> Vec<Child> {
+fn build(mut clients: Value, edit: impl FnOnce(&mut Value)) -> Vec<Value> {
     clients["domain"] = json!("lit");
     let mut spec = json!({"domain": "rooms.lit", "homeDomains": ["lit"], "clients": clients,
         "store": {"postgres": {"dsnSecretRef": {"name": "db", "key": "dsn"}}}});
     edit(&mut spec);
     let service = json!({"metadata": {"name": "chat", "namespace": "a", "uid": "u"}, "spec": spec});
     let hashes = SecretHashes { dsn: None, token_key: Some("hash") };
-    children(&serde_json::from_value(service).unwrap(), &PodDefaults::default(), hashes)
+    let all = children(&serde_json::from_value(service).unwrap(), &PodDefaults::default(), hashes);
+    all.services.iter().map(|service| json!(service)).chain([all.workload.unwrap().body(), json!(all.policy)]).collect()
 }
 
-fn find<'a>(all: &'a [Child], kind: &str, name: &str) -> Option<&'a Value> {
-    all.iter().find(|child| child.kind == kind && child.name == name).map(|child| &child.body)
+fn find<'a>(all: &'a [Value], kind: &str, name: &str) -> Option<&'a Value> {
+    all.iter().find(|child| child["kind"] == kind && child["metadata"]["name"] == name)
 }
 
 fn column(list: &Value, field: &str) -> Value {
@@ -37,21 +36,6 @@ fn every_field() -> Value {
             "web": {"annotations": {"c": "d"}, "allowedNamespaces": ["ingress"]},
         },
     })
-}
-
-#[test]
-fn objects_match_the_kubernetes_schemas() {
-    for Child { kind, name, body } in build(every_field(), |_| {}) {
-        // A misspelt field would be lost in the typed object.
-        let written = match kind {
-            "Service" => json!(serde_json::from_value::<Service>(body.clone()).unwrap()),
-            "Deployment" => json!(serde_json::from_value::<Deployment>(body.clone()).unwrap()),
-            "NetworkPolicy" => json!(serde_json::from_value::<NetworkPolicy>(body.clone()).unwrap()),
-            _ => continue,
-        };
-        assert_eq!(written, body, "{kind} {name}");
-        assert!(kind != "Service" || name == "chat-control" || optional_service_names("chat").contains(&name));
-    }
 }
 
 #[test]
@@ -74,6 +58,7 @@ fn load_balancer_exposes_only_encrypted_ports() {
         "ports": [{"name": "http", "port": 80, "targetPort": "http", "protocol": "TCP"}],
     });
     assert_eq!((&web["spec"], &web["metadata"]["annotations"]), (&expected, &json!({"c": "d"})));
+    assert_eq!(optional_service_names("chat")[1..], ["chat-clients", "chat-web"]);
     assert_eq!(find(&all, "Service", "chat"), None, "there is no S2S port without a transport");
 
     let rules = &find(&all, "NetworkPolicy", "chat").unwrap()["spec"]["ingress"].as_array().unwrap()[3..];
@@ -122,7 +107,7 @@ fn rolling_update_disconnects_the_clients_of_one_pod_at_a_time() {
     let all = build(json!({}), |_| {});
     let spec = &find(&all, "Deployment", "chat").unwrap()["spec"];
     assert_eq!(spec["strategy"]["rollingUpdate"], json!({"maxSurge": 1, "maxUnavailable": 0}));
-    assert!(spec["minReadySeconds"].as_u64().unwrap() > DRAIN_SECONDS.into(), "the previous pod has drained by then");
+    assert!(spec["minReadySeconds"].as_i64().unwrap() > DRAIN_SECONDS, "the previous pod has drained by then");
     let pod = &spec["template"]["spec"];
     assert_eq!(pod["containers"][0]["lifecycle"], json!({"preStop": {"sleep": {"seconds": 5}}}));
     assert_eq!(pod["terminationGracePeriodSeconds"], 40, "the delay does not shorten the shutdown");
