@@ -88,6 +88,15 @@ pub fn owning_service<K: Resource>(object: &K) -> Option<ServiceKey> {
     Some((object.namespace()?, name.clone()))
 }
 
+/// Prepares an object for the cache, which keeps no managed fields.
+fn prepare<K: Resource + 'static>(object: &mut K) {
+    let any: &mut dyn std::any::Any = object;
+    if let Some(DeserializeGuard(Ok(room))) = any.downcast_mut::<Parsed<FederatedRoom>>() {
+        crate::stored_defaults::remove_from_room(room);
+    }
+    object.managed_fields_mut().clear();
+}
+
 /// Watches a kind for the lifetime of the process. Each namespace's watch passes its events to a clone of `on_event`.
 fn start_cache<K, S>(client: &Client, namespaces: &[String], config: &watcher::Config, on_event: S) -> Cache<K>
 where
@@ -102,13 +111,7 @@ where
 {
     let watch = |api: Api<K>| {
         let (store, writer) = reflector::store();
-        let stream = watcher(api, config.clone().timeout(60)).modify(|object: &mut K| {
-            let any: &mut dyn std::any::Any = object;
-            if let Some(room) = any.downcast_mut() {
-                crate::stored_defaults::remove_from_room(room);
-            }
-            object.managed_fields_mut().clear();
-        });
+        let stream = watcher(api, config.clone().timeout(60)).modify(prepare);
         let stream = reflector::reflector(writer, stream.default_backoff());
         let mut on_event = on_event.clone();
         tokio::spawn(stream.for_each(move |event| {
@@ -185,5 +188,24 @@ impl Stores {
         self.budgets.ready().await;
         self.policies.ready().await;
         self.pods.ready().await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn cached_room_lacks_a_default_that_nobody_has_written() {
+        let uplink = json!({"join": "WhenOccupied", "candidates": [{"peer": "hq"}]});
+        let mut room: Parsed<FederatedRoom> = serde_json::from_value(json!({
+            "metadata": {"name": "ops", "managedFields": [{"manager": "helm", "fieldsV1": {}}]},
+            "spec": {"serviceRef": {"name": "chat"}, "federation": {"uplink": uplink}},
+        }))
+        .unwrap();
+        prepare(&mut room);
+        assert_eq!(room.0.unwrap().spec.federation.unwrap().uplink.unwrap().join, None);
     }
 }
