@@ -173,7 +173,7 @@ pub fn build_sites(
         let mut item = verdicts.take(ObjectKind::MucService, service.meta());
         let key = service_key(service.meta());
         let certificate = certificate_name(service).map(|name| (key.0.clone(), name));
-        let tls = certificate.as_ref().and_then(|secret| snapshot.certificate(secret)).cloned();
+        let tls = certificate.as_ref().and_then(|secret| snapshot.secret(secret)).and_then(Pem::from_secret);
         // A missing certificate is an error only if `spec.tls` names its Secret. Without `spec.tls`, the operator
         // issues the certificate later.
         if service.spec.tls.is_some() && tls.is_none() && matches!(item.verdict, Verdict::Accepted(_)) {
@@ -236,7 +236,11 @@ pub fn build_rooms<'a>(
             _ => Vec::new(),
         };
         let secrets = &snapshot.declared().secrets;
-        if webhook_secrets.iter().any(|secret| secrets.get(&item.name.namespace, &secret.token).is_none()) {
+        let has_token = |wanted: &WebhookSecret| {
+            let found = snapshot.secret(&(item.name.namespace.clone(), wanted.token.name.clone()));
+            found.is_some_and(|found| wanted.token_in(found).is_some())
+        };
+        if !webhook_secrets.iter().all(has_token) {
             item.verdict = Verdict::Waiting;
         }
         let details = Details::Room {

@@ -81,13 +81,13 @@ impl std::fmt::Debug for Pem {
 }
 
 /// A copy of all services and peers, and of the Secrets that any object references.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct Snapshot {
     /// The services and peers that were deserialised and are not being deleted, sorted by namespace and name.
     declared: Declared,
     unreadable: Vec<Item>,
     pending: HashSet<SecretName>,
-    certificates: HashMap<SecretName, Pem>,
+    secrets: HashMap<SecretName, Arc<Secret>>,
     /// The Secrets of each object that references any.
     references: BTreeMap<ObjectName, BTreeSet<SecretName>>,
     /// The inverse of `references`. Exactly these Secrets are watched.
@@ -110,9 +110,9 @@ impl Snapshot {
         self.pending.contains(secret)
     }
 
-    /// Returns the contents of a Secret that holds a certificate, a key and a CA.
-    pub fn certificate(&self, secret: &SecretName) -> Option<&Pem> {
-        self.certificates.get(secret)
+    /// Looks up a referenced Secret.
+    pub fn secret(&self, name: &SecretName) -> Option<&Secret> {
+        self.secrets.get(name).map(Arc::as_ref)
     }
 
     /// Returns the services in `namespace`.
@@ -178,8 +178,8 @@ impl Snapshot {
             None => drop(self.pending.insert(name.clone())),
             Some(None) => {}
             Some(Some(secret)) => {
-                self.certificates.extend(Pem::from_secret(&secret).map(|pem| (name.clone(), pem)));
                 self.declared.secrets.add(&secret);
+                self.secrets.insert(name.clone(), secret);
             }
         }
         users
@@ -187,7 +187,7 @@ impl Snapshot {
 
     fn forget_secret(&mut self, name: &SecretName) {
         self.pending.remove(name);
-        self.certificates.remove(name);
+        self.secrets.remove(name);
         self.declared.secrets.remove(&name.0, &name.1);
     }
 }

@@ -1,8 +1,9 @@
 //! Generates the Secrets of webhooks that have `generateSecret`.
 //!
-//! Such a Secret has no owner reference, so its token survives a deletion and re-apply of the room. Once it exists,
-//! validation reads it like any other Secret. When the room no longer has the webhook, the operator empties the
-//! Secret, so that a later webhook of that name gets a new token.
+//! Once such a Secret exists, validation reads it like any other. A revoked token never comes back: the operator
+//! empties the Secret when the room no longer has the webhook, and replaces the token when the room has been deleted and
+//! created again. The Secret has no owner reference, because the garbage collector would delete one that is restored
+//! from a backup.
 
 mod index;
 
@@ -32,6 +33,9 @@ pub(crate) use self::index::SecretIndex;
 
 /// Marks a generated Secret. The value is `RESOURCE/WEBHOOK`, because two such pairs can give the same name.
 const ANNOTATION: &str = "warren.chat/webhook";
+/// Binds the token to one FederatedRoom. The value is `SECRET_UID/ROOM_UID`. A restore gives both objects new uids, so
+/// the first tells it from a room that was created again.
+const ISSUED_ANNOTATION: &str = "warren.chat/issued-for";
 const TOKEN_BYTES: usize = 24;
 
 /// The desired state of one generated Secret.
@@ -40,6 +44,7 @@ pub struct WebhookSecret {
     /// The key that holds the token.
     pub token: SecretKeyRef,
     metadata: ObjectMeta,
+    room_uid: String,
     url_without_token: String,
 }
 
@@ -67,6 +72,7 @@ pub fn secrets(room: &FederatedRoom, jid: &BareJid, public_url: &str) -> Vec<Web
             WebhookSecret {
                 token,
                 metadata,
+                room_uid: room.uid().unwrap_or_default(),
                 url_without_token: format!("{public_url}/hooks/{localpart}/{}", webhook.name),
             }
         })
@@ -122,8 +128,17 @@ impl WebhookSecret {
         secret.annotations().get(ANNOTATION) == self.metadata.annotations.as_ref().and_then(|own| own.get(ANNOTATION))
     }
 
+    /// Returns the token in `secret`, unless it was issued for a deleted room of the same name.
+    pub fn token_in<'a>(&self, secret: &'a Secret) -> Option<&'a ByteString> {
+        let issued = secret.annotations().get(ISSUED_ANNOTATION).and_then(|uids| uids.split_once('/'));
+        if issued.is_some_and(|(own, room)| Some(own) == secret.metadata.uid.as_deref() && room != self.room_uid) {
+            return None;
+        }
+        secret.data.as_ref()?.get(&self.token.key)
+    }
+
     async fn write(&self, ctx: &Context, namespace: &str, existing: Option<&Secret>) -> Result<(), WriteError> {
-        let token = match existing.and_then(|secret| secret.data.as_ref()?.get(&self.token.key)) {
+        let token = match existing.and_then(|secret| self.token_in(secret)) {
             Some(token) => String::from_utf8_lossy(&token.0).into_owned(),
             None => new_token()?,
         };
@@ -136,6 +151,8 @@ impl WebhookSecret {
         let wanted = Secret { metadata: self.metadata.clone(), data: Some(data.into()), ..Secret::default() };
         let Some(existing) = existing else { return ctx.writer.create(namespace, &wanted).await };
         let mut body = json!(wanted);
+        let issued = format!("{}/{}", existing.uid().unwrap_or_default(), self.room_uid);
+        body["metadata"]["annotations"][ISSUED_ANNOTATION] = json!(issued);
         let InheritedMetadata { labels, annotations } = inherited_metadata(&existing.metadata);
         for (field, present, wanted) in
             [("labels", labels, wanted.labels()), ("annotations", annotations, wanted.annotations())]

@@ -220,6 +220,40 @@ fn webhook_that_is_added_again_gets_a_new_token() {
 }
 
 #[test]
+fn room_that_is_created_again_gets_a_new_token_unless_its_secret_is_restored() {
+    scenario(async |cluster| {
+        let mut site = Site::start(cluster, "again").await?;
+        let ops = room("ops", &json!({"webhooks": [{"name": "alerts", "generateSecret": true}]}));
+        site.world.apply(&ops).await?;
+        let mut token = site.generated_token().await?;
+        site.expect_post("alerts", &token, 200).await?;
+        for is_operator_down in [false, true] {
+            if is_operator_down {
+                site.stop_operator().await?;
+            }
+            site.kubectl(&["delete", "froom", "ops"]).await?;
+            site.world.apply(&ops).await?;
+            if is_operator_down {
+                site.restart().await?;
+            }
+            site.world.wait_for_condition("froom", "ops", "Programmed", "True").await?;
+            let revoked = std::mem::replace(&mut token, site.generated_token().await?);
+            ensure!(token != revoked, "the revoked token is back");
+            site.expect_post("alerts", &token, 200).await?;
+            site.expect_post("alerts", &revoked, 401).await?;
+        }
+
+        let backup = site.world.get("secret", "ops-webhook-alerts").await?;
+        site.kubectl(&["delete", "froom/ops", "secret/ops-webhook-alerts"]).await?;
+        site.expect_post("alerts", &token, 401).await?;
+        site.kubectl(&["delete", "secret/ops-webhook-alerts", "--ignore-not-found"]).await?;
+        site.world.apply(&backup).await?;
+        site.world.apply(&ops).await?;
+        site.expect_post("alerts", &token, 200).await
+    });
+}
+
+#[test]
 fn generated_secret_loses_the_labels_and_annotations_that_its_room_has_lost() {
     scenario(async |cluster| {
         let site = Site::start(cluster, "metadata").await?;
@@ -231,7 +265,8 @@ fn generated_secret_loses_the_labels_and_annotations_that_its_room_has_lost() {
         ops["metadata"] = json!({"name": "ops", "labels": {"team": "sre"}});
         site.world.apply(&ops).await?;
         eventually("the Secret has exactly the room's metadata", async || {
-            let metadata = site.world.get("secret", "ops-webhook-alerts").await?["metadata"].take();
+            let mut metadata = site.world.get("secret", "ops-webhook-alerts").await?["metadata"].take();
+            metadata["annotations"].as_object_mut().unwrap().remove("warren.chat/issued-for");
             let labels = json!({"team": "sre", "app.kubernetes.io/managed-by": "warren-operator"});
             let annotations = json!({"warren.chat/webhook": "ops/alerts"});
             ensure!(metadata["labels"] == labels && metadata["annotations"] == annotations, "{metadata}");

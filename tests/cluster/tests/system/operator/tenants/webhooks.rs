@@ -106,10 +106,12 @@ fn generated_secret_works_while_its_room_is_declared_and_until_it_is_deleted() {
         site.delete(0, ROOM).await?;
         eventually("the token ends with the resource", is_refused).await?;
         site.world.kubectl.run_with(&apply, &manifest).await?;
-        ensure!(working_secret(&secrets).await? == first);
+        let second = working_secret(&secrets).await?;
+        ensure!(second["token"] != first["token"]);
         secrets.delete(SECRET, &DeleteParams::default()).await?;
-        ensure!(working_secret(&secrets).await?["token"] != first["token"]);
+        ensure!(working_secret(&secrets).await?["token"] != second["token"]);
         is_refused().await?;
+        expect_status(&second["url"], "{}", "401").await?;
 
         let name = "payments-ci-webhook-builds";
         let foreign = json!({"metadata": {"name": name}, "stringData": {"token": "the token of another program"}});
