@@ -51,7 +51,6 @@ struct Revision {
 }
 
 /// Computes the desired state of all objects incrementally.
-#[derive(Debug)]
 pub struct Planner {
     defaults: PodDefaults,
     snapshot: Snapshot,
