@@ -23,7 +23,7 @@ use crate::lease::Leadership;
 use crate::metrics::Metrics;
 
 /// The timeout of one request to the API server.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The reason why a request failed or was not sent.
 #[derive(Debug, thiserror::Error)]
@@ -134,7 +134,7 @@ impl Writer {
     }
 
     /// Sends `write` with a timeout if this process is the leader. `what` is its label in the metrics.
-    async fn send_as_leader<T>(
+    pub(crate) async fn send_as_leader<T>(
         &self,
         what: &'static str,
         write: impl Future<Output = Result<T, kube::Error>>,
@@ -157,6 +157,12 @@ impl Writer {
         Api::namespaced(self.client.clone(), namespace)
     }
 
+    /// Waits until the rate limit permits another write of a status.
+    pub(crate) async fn await_status_turn(&self) {
+        let allowed_at = self.status_limiter.lock().await.take(Instant::now());
+        sleep_until(allowed_at).await;
+    }
+
     /// Replaces the status of an object and returns its new resource version.
     ///
     /// # Errors
@@ -172,8 +178,7 @@ impl Writer {
         K::DynamicType: Default,
         S: Serialize + Sync,
     {
-        let allowed_at = self.status_limiter.lock().await.take(Instant::now());
-        sleep_until(allowed_at).await;
+        self.await_status_turn().await;
         let kind = K::DynamicType::default();
         let body = json!({
             "apiVersion": K::api_version(&kind), "kind": K::kind(&kind), "metadata": {"name": name}, "status": status

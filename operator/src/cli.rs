@@ -191,7 +191,12 @@ async fn operate(args: &Args) -> anyhow::Result<()> {
     .await?;
     let ip_family = args.ip_family.unwrap_or_else(|| IpFamily::detect(|name| std::env::var(name).ok()));
     let pods = PodDefaults { image: args.image.clone(), omit_fixed_ids: args.omit_fixed_ids, ip_family };
-    let settings = Settings { pods, plaintext: args.control_plaintext, gateway: args.gateway_service.clone() };
+    let settings = Settings {
+        namespaces: args.namespace.clone(),
+        pods,
+        plaintext: args.control_plaintext,
+        gateway: args.gateway_service.clone(),
+    };
     let lead = async {
         let leading = async {
             leadership.gained().await;

@@ -24,6 +24,7 @@ use crate::build::{Details, ServiceKey};
 use crate::changes::Batch;
 use crate::conditions::{get, names::AVAILABLE};
 use crate::metrics::Metrics;
+use crate::migration;
 use crate::planner::Planner;
 use crate::pods::{Endpoint, PodEvent, Security, endpoints};
 use crate::report::STATUS_DEBOUNCE;
@@ -46,6 +47,8 @@ pub fn random() -> f64 {
 /// The command-line options that affect reconciliation.
 #[derive(Clone, Debug)]
 pub struct Settings {
+    /// The namespaces to watch. Empty for all.
+    pub namespaces: Vec<String>,
     /// The settings for the pods of all services.
     pub pods: PodDefaults,
     /// Whether the operator may connect to pods without TLS. This applies only to loopback addresses.
@@ -63,6 +66,12 @@ pub async fn run(writer: Writer, watching: Watches, health: Health, metrics: Met
     let mut workers = JoinSet::new();
     workers.spawn(reconcile::run_appliers(ctx.clone()));
     workers.spawn(reconcile::run_reporters(ctx.clone()));
+    let migrating = ctx.clone();
+    workers.spawn(async move {
+        migration::run(&migrating.writer, &migrating.settings.namespaces).await;
+        // The end of a worker would end the operator.
+        std::future::pending::<()>().await;
+    });
 
     changes.start();
     on_changes(&ctx, &mut planner, &Batch { objects: ctx.stores.object_names().collect(), ..Batch::default() });

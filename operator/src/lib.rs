@@ -32,6 +32,7 @@ pub mod error;
 pub mod gateway;
 pub mod lease;
 pub mod metrics;
+mod migration;
 pub mod node_health;
 pub mod nodes;
 pub mod planner;

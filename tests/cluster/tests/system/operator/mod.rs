@@ -9,6 +9,7 @@ mod gateway;
 mod labels;
 mod losses;
 mod mesh;
+mod migration;
 mod protocol;
 mod restarts;
 mod revocation;

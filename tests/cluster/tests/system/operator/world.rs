@@ -216,7 +216,7 @@ pub fn condition(object: &Value, type_: &str) -> Value {
 
 #[allow(clippy::needless_pass_by_value, reason = "callers pass a json! literal")]
 pub fn object(kind: &str, name: &str, spec: Value) -> Value {
-    json!({"apiVersion": "warren.chat/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec})
+    json!({"apiVersion": "warren.chat/v1", "kind": kind, "metadata": {"name": name}, "spec": spec})
 }
 
 pub fn secret(name: &str, value: &str) -> Value {

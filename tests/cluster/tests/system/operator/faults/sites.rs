@@ -78,7 +78,7 @@ impl Site {
 
     /// Returns the API of a kind, and the name of the site's resource of that kind.
     fn resource(&self, plural: &str) -> (Api<DynamicObject>, &'static str) {
-        let kind = ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk("warren.chat", "v1alpha1", ""), plural);
+        let kind = ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk("warren.chat", "v1", ""), plural);
         let name = match plural {
             SERVICE => "chat",
             PEER => "other",
