@@ -1,4 +1,4 @@
-//! State of which a peer should have the latest value (docs/internals/design/0020-versioned-state.md).
+//! State of which a peer should have the latest value (docs/internals/protocol.md).
 //!
 //! The sender keeps a [`Published`] value for each key, such as a peer room, and repeats it with its [`Version`] until
 //! the receiver reports that version. The receiver keeps a [`Received`] value. It ignores an older version, and always

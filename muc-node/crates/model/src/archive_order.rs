@@ -1,4 +1,4 @@
-//! The order in which users see a room log that contains recovered messages (docs/internals/design/0024-recovery.md).
+//! The order in which users see a room log that contains recovered messages (docs/internals/protocol-recovery.md).
 //!
 //! A recovered message is appended like any other entry, but belongs among older ones. A room therefore records *runs*
 //! of such entries, each with the position after which it is shown.

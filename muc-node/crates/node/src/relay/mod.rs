@@ -1,5 +1,5 @@
 //! Chooses the node that holds each peer's compact link, and relays the output of the site's other nodes to it
-//! (docs/internals/design/0010-compact-link.md).
+//! (docs/internals/protocol-compact.md).
 //!
 //! A [`Relay`] runs beside each [`Node`]. Its caller owns the connections and the mesh: it reports their events, and
 //! executes the resulting [`Effect`]s in order.

@@ -1,5 +1,4 @@
-//! Which files does the room fetch or serve next? (docs/internals/protocol-files.md,
-//! docs/internals/design/0019-file-replication.md)
+//! Which files does the room fetch or serve next? (docs/internals/protocol-files.md)
 //!
 //! The part is a [`PeerFeature`]: it reads the room, and changes only the [`Transfers`] and the stored files.
 //!

@@ -1,5 +1,4 @@
-//! Which older messages does a peer's archive have that this one has lost? (docs/internals/protocol-recovery.md,
-//! docs/internals/design/0024-recovery.md)
+//! Which older messages does a peer's archive have that this one has lost? (docs/internals/protocol-recovery.md)
 //!
 //! The *audit* and an administrator's *recovery* both start the same repair. [`Repair`] appends and clears log entries, so it
 //! may change the whole room. The part owns [`Repairs`] and [`RecoveredIds`].

@@ -1,5 +1,5 @@
 //! Checks regularly that each neighbour has the messages that this room has logged for it, and starts a comparison if
-//! the two rooms disagree (docs/internals/protocol-audit.md, docs/internals/design/0028-audit.md).
+//! the two rooms disagree (docs/internals/protocol-audit.md).
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! The settings of a room that a user creates for all sites (docs/internals/design/0016-offers.md). The hub offers such
+//! The settings of a room that a user creates for all sites (docs/internals/protocol-fleets.md). The hub offers such
 //! a room like a declared one. On any other site, the room first [moves](super::move_to_hub) to the hub.
 
 use jid::Jid;

@@ -1,4 +1,4 @@
-//! During a recovery, an original room asks each copy for its state (docs/internals/design/0016-offers.md), and its
+//! During a recovery, an original room asks each copy for its state (docs/internals/protocol-fleets.md), and its
 //! offers wait for the response. `adoption` decides what the room takes from it.
 
 use std::collections::{BTreeMap, BTreeSet};
