@@ -4,6 +4,7 @@ mod admin;
 mod direct_users;
 pub mod erase;
 mod init;
+mod kick;
 pub mod restore;
 
 use std::fmt::Write as _;

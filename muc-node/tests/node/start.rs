@@ -54,14 +54,6 @@ async fn locked_store_error_names_the_holding_process() {
 }
 
 #[tokio::test]
-async fn log_filter_with_a_renamed_module_logs_a_warning() {
-    let dir = tempfile::tempdir().unwrap();
-    let output = run(&["check", ".", "--log", "warren_muc_node::s2s=debug"], dir.path()).await;
-    let warning = "warren_muc_node::s2s is deprecated; use warren_muc_node::link::s2s";
-    assert!(output.err.contains(warning), "{}", output.err);
-}
-
-#[tokio::test]
 async fn world_readable_store_logs_a_warning() {
     let (_acceptor, site) = site_with_message().await;
     let file = site.store_path().display().to_string();

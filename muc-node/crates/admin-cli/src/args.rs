@@ -30,7 +30,7 @@ pub enum Command {
     Delivery(DeliveryArgs),
     /// List the service-wide bans, or the bans of a room
     Bans(BansArgs),
-    /// Remove a user from a room or from all rooms; the user may join again
+    /// Remove a user from a room or from all rooms; in a private room, also end the membership
     Kick(RemovalArgs),
     /// Ban a user or a domain from a room or from the whole service
     Ban(RemovalArgs),

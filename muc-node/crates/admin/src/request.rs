@@ -108,7 +108,7 @@ pub enum Request {
         /// The room, or `None` for the bans that apply to the whole service.
         room: Option<BareJid>,
     },
-    /// Removes a user's sessions from rooms. The user may join again. Yields one `Outcome`.
+    /// Removes a user's sessions from rooms, and ends the membership of those that are private. Yields one `Outcome`.
     Kick {
         /// The room, or `None` for all rooms.
         room: Option<BareJid>,

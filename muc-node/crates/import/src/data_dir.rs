@@ -81,13 +81,7 @@ fn entries(dir: &Path) -> anyhow::Result<Vec<PathBuf>> {
 
 /// Reverses Prosody's percent-encoding.
 fn decode(name: &str) -> Option<String> {
-    let mut parts = name.split('%');
-    let mut bytes = parts.next()?.as_bytes().to_vec();
-    for part in parts {
-        bytes.push(u8::from_str_radix(part.get(..2)?, 16).ok()?);
-        bytes.extend_from_slice(part.get(2..)?.as_bytes());
-    }
-    String::from_utf8(bytes).ok()
+    percent_encoding::percent_decode_str(name).decode_utf8().ok().map(String::from)
 }
 
 /// Decodes a file's name into the name of its room or user. Returns `None` unless the file has this extension.

@@ -53,6 +53,7 @@ fn export_of(bodies: impl IntoIterator<Item = impl AsRef<str>>) -> String {
 async fn an_invalid_file_names_the_line_and_writes_nothing() {
     let dir = tempfile::tempdir().unwrap();
     let truncated = first_lines(ROOM_EXPORT, 18) + "{\"room\":\"lobby@roo";
+    let pretty: Vec<String> = records(ROOM_EXPORT).iter().map(|record| format!("{record:#}")).collect();
     let conflict = first_lines(ROOM_EXPORT, 6) + &first_lines(ROOM_EXPORT, 6).replace("federation 1", "x");
     for (file, expected) in [
         (&*truncated, "line 19: the file is truncated"),
@@ -61,6 +62,7 @@ async fn an_invalid_file_names_the_line_and_writes_nothing() {
         (&ROOM_EXPORT.replacen("</body>", "", 1), "line 6: invalid message: `xml` is not well-formed"),
         (&ROOM_EXPORT.replacen("\"xml\"", "\"xm\"", 1), "line 6: invalid message: missing field `xml`"),
         (&conflict, "line 12: the message has the same id as the one on line 6"),
+        (&pretty.join("\n"), "undo the formatting with `jq -c .`"),
         ("", "the file has no messages"),
     ] {
         let result = restore(TARGET, STORE, dir.path(), file, &[]).await;
@@ -71,11 +73,9 @@ async fn an_invalid_file_names_the_line_and_writes_nothing() {
 
 #[tokio::test]
 async fn saved_and_concatenated_files_restore_each_message_once() {
-    let pretty: Vec<String> = records(ROOM_EXPORT).iter().map(|record| format!("{record:#}")).collect();
     let second_half: String = ROOM_EXPORT.split_inclusive('\n').skip(15).collect();
     for file in [
         format!("\u{feff}{}\r\n", ROOM_EXPORT.replace('\n', "\r\n")),
-        pretty.join("\n\n"),
         ROOM_EXPORT.repeat(2),
         second_half + &first_lines(ROOM_EXPORT, 20),
     ] {
