@@ -54,21 +54,15 @@ async fn locked_store_error_names_the_holding_process() {
 }
 
 #[tokio::test]
-async fn world_readable_store_logs_a_warning() {
+async fn world_readable_store_is_closed_to_other_users() {
     let (_acceptor, site) = site_with_message().await;
     let file = site.store_path().display().to_string();
     std::fs::set_permissions(&file, PermissionsExt::from_mode(0o644)).unwrap();
     let node = site.serve();
-    let line = node.wait_for_log("chmod 600").await;
-    assert!(line.contains(&format!("chmod 600 {file}")), "{line}");
-    node.kill().await;
-    // SQLite created its WAL and shared-memory files with the database's mode, so restrict those too.
-    for suffix in ["", "-wal", "-shm"] {
-        let _ = std::fs::set_permissions(format!("{file}{suffix}"), PermissionsExt::from_mode(0o600));
-    }
-    let node = site.serve();
     node.wait_for_log("the store is open").await;
-    assert!(!node.log().contains("chmod"), "{}", node.log());
+    let mode = |suffix| std::fs::metadata(format!("{file}{suffix}")).unwrap().permissions().mode() & 0o777;
+    assert_eq!(mode(""), 0o640);
+    assert_eq!(["-wal", "-shm"].map(|suffix| mode(suffix) & 0o007), [0, 0]);
     node.kill().await;
 }
 

@@ -1,4 +1,4 @@
-//! `kick` in a private room.
+//! Kicks and bans that must keep a member out.
 
 use anyhow::Result;
 use warren_testkit::site::Site;
@@ -27,4 +27,19 @@ async fn kick_ends_a_membership_unless_the_user_is_the_last_owner() -> Result<()
     let kick = site.run("kick alice --room private").await;
     assert!((kick.out + &kick.err).contains("the room has no other owner"));
     site.login("alice").await?.join(&room, "Alice").await.map(drop)
+}
+
+#[tokio::test]
+async fn ban_of_a_declared_member_of_an_open_room_outlasts_a_change_of_the_manifest() -> Result<()> {
+    let mut site = Site::new("hq.lit").await;
+    let entries = "[{jid: alice@hq.lit, affiliation: Owner}, {jid: ann@hq.lit, affiliation: Member}]";
+    let spec = |title| format!("config: {{title: {title}}}, affiliations: {{entries: {entries}}}");
+    site.declare_room("open", &spec("Before"));
+    site.start().await;
+    set_affiliation(&mut site.enter(&site.room("open")).await?, &site.room("open"), "ann@hq.lit", "outcast").await?;
+    site.declare_room("open", &spec("After"));
+    let reload = site.run("reload").await;
+    assert!(site.ok("bans --room open").await.contains("ann@hq.lit"));
+    assert!(reload.code == 0 && !(reload.out + &reload.err).contains("lifts"));
+    Ok(())
 }
