@@ -9,7 +9,7 @@ const INTRODUCTION: &str = "<!-- Generated from crds/src by `cargo run -p warren
 
 This page lists the `spec` fields of Warren's three custom resources, in API version `warren.chat/v1`. The same manifests work
 with `kubectl apply` and `muc-node serve --manifests`, and unknown fields are errors. `kubectl explain` shows the same descriptions.
-`warren.chat/v1alpha1` has the same fields and stays valid.
+`warren.chat/v1alpha1` has the same fields and [stays valid](../upgrading.md#api-versions).
 
 See also the [concepts](../concepts.md), the [example manifests](../../examples), the [status conditions](operator.md#status-conditions)
 and the [API design](../internals/design/0002-api.md).

@@ -304,6 +304,7 @@ pub struct FederationSpec {
     /// Consent to sharing the occupants' real JIDs with peers. Required for a semi-anonymous room, unless it is only
     /// on equal sites. Real: peers receive the JIDs, as XEP-0289 specifies, so their administrators and moderators can
     /// see them.
+    #[schemars(with = "Option<String>", extend("enum" = ["Real", null]))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub jid_exposure: Option<JidExposureSpec>,
     /// The upstream room that this room joins, with optional failover candidates. If unset, this room joins no other
@@ -341,11 +342,10 @@ pub struct FederationSpec {
 }
 
 /// Real: peers receive the occupants' real JIDs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JidExposureSpec {
     Real,
     /// Only a stored object can have this value, and it is refused.
-    #[schemars(skip)]
     Alias,
 }
 

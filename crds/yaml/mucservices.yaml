@@ -113,14 +113,13 @@ spec:
                         default: Same
                         description: |-
                           Same (default): only the service's own namespace, and the tenants. All: every namespace, with any unused name
-                          and any peer. Selector is deprecated and refused.
+                          and any peer.
                         enum:
                         - Same
                         - All
-                        - Selector
                         type: string
                       selector:
-                        description: "Deprecated and refused: use from: Same or All."
+                        description: "Removed: use tenants."
                         nullable: true
                         properties:
                           matchLabels:
@@ -134,13 +133,11 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-validations:
-                    - message: "selecting namespaces by label was never implemented: write from: Same or from: All, without a selector"
+                    - message: "selector has been removed: list the namespaces in tenants"
                       optionalOldSelf: true
-                      rule: oldSelf.hasValue() || (self.from != 'Selector' && !has(self.selector))
-                    - message: "selecting namespaces by label was never implemented: write from: Same or from: All, without a selector"
-                      rule: >-
-                        (self.from != 'Selector' && !has(self.selector)) || !(oldSelf.from !=
-                        'Selector' && !has(oldSelf.selector))
+                      rule: oldSelf.hasValue() || (!has(self.selector))
+                    - message: "selector has been removed: list the namespaces in tenants"
+                      rule: (!has(self.selector)) || !(!has(oldSelf.selector))
                   tenants:
                     description: |-
                       Further namespaces that may use the service, each with its room names and permissions. Cannot be combined with
@@ -223,9 +220,7 @@ spec:
                     self.tenants.size() == 0) || !(oldSelf.?namespaces.?from.orValue('') != 'All' ||
                     !has(oldSelf.tenants) || oldSelf.tenants.size() == 0)
               archive:
-                description: |-
-                  The archive and retention settings for rooms that do not set their own. Default: each room retains up to 10000
-                  messages and 32 MiB.
+                description: "The archive and retention settings for rooms that do not set their own. Default: all messages are retained."
                 nullable: true
                 properties:
                   enabled:
@@ -1206,19 +1201,6 @@ spec:
                     maxItems: 8
                     type: array
                 type: object
-              deletionPolicy:
-                description: |-
-                  Deprecated: use spec.deletionPolicy of each FederatedRoom. Deleting a MucService always leaves its
-                  FederatedRooms in place, as Orphan did. Cascade is refused.
-                enum:
-                - Orphan
-                - Cascade
-                - null
-                nullable: true
-                type: string
-                x-kubernetes-validations:
-                - message: "Cascade was never implemented: delete the field, and set deletionPolicy in each FederatedRoom"
-                  rule: self == 'Orphan'
               displayName:
                 description: "The site's name for the users of all sites, such as RV Aurora. At most 64 characters. Default: they see its domain."
                 maxLength: 64
@@ -1352,7 +1334,8 @@ spec:
                       The maximum size of one file. 1Ki to 4Gi. Default 100Mi, or the smallest quota
                       if that is less.
                     maxLength: 32
-                    minimum: 0.0
+                    maximum: 4294967296.0
+                    minimum: 1024.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
                     x-kubernetes-int-or-string: true
@@ -1364,7 +1347,8 @@ spec:
                       The maximum total size of all files, including those from other sites. Keep it at or below half of the
                       database's volume. 1Ki to 1Pi. Default 4Gi.
                     maxLength: 32
-                    minimum: 0.0
+                    maximum: 1125899906842624.0
+                    minimum: 1024.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
                     x-kubernetes-int-or-string: true
@@ -1376,7 +1360,8 @@ spec:
                       The maximum total size of one user's uploads. 1Ki to 1Pi. Default 1Gi, but at least maxFileBytes and at most
                       siteQuotaBytes.
                     maxLength: 32
-                    minimum: 0.0
+                    maximum: 1125899906842624.0
+                    minimum: 1024.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
                     x-kubernetes-int-or-string: true
@@ -1495,14 +1480,14 @@ spec:
                     nullable: true
                     type: integer
                   maxRooms:
-                    description: "Deprecated and refused: use roomsOfUsers."
+                    description: "Removed: use roomsOfUsers."
                     format: int32
                     maximum: 10000000.0
                     minimum: 1.0
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: "the field was never implemented: use roomsOfUsers"
+                    - message: "the field has been removed: use roomsOfUsers"
                       rule: "false"
                   maxSessionsPerUser:
                     description: >-
@@ -1711,15 +1696,6 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
-                  proxyProtocol:
-                    description: |-
-                      Deprecated: use externalTrafficPolicy: Local to preserve source addresses. false has no effect, and true is
-                      refused.
-                    nullable: true
-                    type: boolean
-                    x-kubernetes-validations:
-                    - message: "the field was never implemented: use externalTrafficPolicy: Local to preserve source addresses"
-                      rule: "!self"
                   serviceType:
                     default: ClusterIP
                     description: |-
@@ -2021,17 +1997,6 @@ spec:
                 - null
                 nullable: true
                 type: string
-              statusDetail:
-                description: "Deprecated: use the metrics of the nodes. Transitions has no effect, and Sampled is refused."
-                enum:
-                - Transitions
-                - Sampled
-                - null
-                nullable: true
-                type: string
-                x-kubernetes-validations:
-                - message: "Sampled was never implemented: delete the field, and use the metrics of the nodes"
-                  rule: self == 'Transitions'
               store:
                 description: |-
                   The database of the service. If unset, the operator creates no pods, and only configures the externally managed
@@ -2590,13 +2555,6 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
-              peersConnected:
-                description: "Deprecated and never set: use status.peers of each FederatedRoom."
-                format: int32
-                maximum: 100000.0
-                minimum: 0.0
-                nullable: true
-                type: integer
               problems:
                 description: "The current problems: first those of the pods and the spec, then those that the nodes report, by severity."
                 items:
@@ -2704,33 +2662,6 @@ spec:
                 maxLength: 1024
                 nullable: true
                 type: string
-              shards:
-                description: "Deprecated and never set: use the metric warren_shards_owned."
-                nullable: true
-                properties:
-                  owned:
-                    description: Shards with an owner.
-                    format: int32
-                    maximum: 4096.0
-                    minimum: 0.0
-                    type: integer
-                  total:
-                    description: All shards.
-                    format: int32
-                    maximum: 4096.0
-                    minimum: 0.0
-                    type: integer
-                  unowned:
-                    description: Shards without an owner.
-                    format: int32
-                    maximum: 4096.0
-                    minimum: 0.0
-                    type: integer
-                required:
-                - owned
-                - total
-                - unowned
-                type: object
               storeId:
                 description: |-
                   The identity of the store that holds the service's data. A backup keeps it. If the pods report another identity,
@@ -2738,10 +2669,6 @@ spec:
                 maxLength: 64
                 nullable: true
                 type: string
-              storeReachable:
-                description: "Deprecated and never set: use the condition Available."
-                nullable: true
-                type: boolean
               updatedReplicas:
                 description: The number of pods that run the latest pod template.
                 format: int32
@@ -2758,7 +2685,7 @@ spec:
         - message: metadata.name must be at most 63 characters long, because it is used in labels
           rule: self.metadata.name.size() <= 63
     served: true
-    storage: false
+    storage: true
     subresources:
       scale:
         labelSelectorPath: .status.selector
@@ -2849,7 +2776,6 @@ spec:
                         enum:
                         - Same
                         - All
-                        - Selector
                         type: string
                       selector:
                         nullable: true
@@ -2864,13 +2790,11 @@ spec:
                         type: object
                     type: object
                     x-kubernetes-validations:
-                    - message: "selecting namespaces by label was never implemented: write from: Same or from: All, without a selector"
+                    - message: "selector has been removed: list the namespaces in tenants"
                       optionalOldSelf: true
-                      rule: oldSelf.hasValue() || (self.from != 'Selector' && !has(self.selector))
-                    - message: "selecting namespaces by label was never implemented: write from: Same or from: All, without a selector"
-                      rule: >-
-                        (self.from != 'Selector' && !has(self.selector)) || !(oldSelf.from !=
-                        'Selector' && !has(oldSelf.selector))
+                      rule: oldSelf.hasValue() || (!has(self.selector))
+                    - message: "selector has been removed: list the namespaces in tenants"
+                      rule: (!has(self.selector)) || !(!has(oldSelf.selector))
                   tenants:
                     items:
                       properties:
@@ -3673,16 +3597,6 @@ spec:
                     maxItems: 8
                     type: array
                 type: object
-              deletionPolicy:
-                enum:
-                - Orphan
-                - Cascade
-                - null
-                nullable: true
-                type: string
-                x-kubernetes-validations:
-                - message: "Cascade was never implemented: delete the field, and set deletionPolicy in each FederatedRoom"
-                  rule: self == 'Orphan'
               displayName:
                 maxLength: 64
                 minLength: 1
@@ -3780,7 +3694,8 @@ spec:
                     type: boolean
                   maxFileBytes:
                     maxLength: 32
-                    minimum: 0.0
+                    maximum: 4294967296.0
+                    minimum: 1024.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
                     x-kubernetes-int-or-string: true
@@ -3789,7 +3704,8 @@ spec:
                       rule: "[(type(self) == int ? double(self) : quantity(self).asApproximateFloat())].all(n, n + 1.0 > 1024.0 && n <= 4294967296.5)"
                   siteQuotaBytes:
                     maxLength: 32
-                    minimum: 0.0
+                    maximum: 1125899906842624.0
+                    minimum: 1024.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
                     x-kubernetes-int-or-string: true
@@ -3798,7 +3714,8 @@ spec:
                       rule: "[(type(self) == int ? double(self) : quantity(self).asApproximateFloat())].all(n, n + 1.0 > 1024.0 && n <= 1125899906842624.5)"
                   userQuotaBytes:
                     maxLength: 32
-                    minimum: 0.0
+                    maximum: 1125899906842624.0
+                    minimum: 1024.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
                     x-kubernetes-int-or-string: true
@@ -3896,7 +3813,7 @@ spec:
                     nullable: true
                     type: integer
                     x-kubernetes-validations:
-                    - message: "the field was never implemented: use roomsOfUsers"
+                    - message: "the field has been removed: use roomsOfUsers"
                       rule: "false"
                   maxSessionsPerUser:
                     format: int32
@@ -4043,12 +3960,6 @@ spec:
                     minimum: 1.0
                     nullable: true
                     type: integer
-                  proxyProtocol:
-                    nullable: true
-                    type: boolean
-                    x-kubernetes-validations:
-                    - message: "the field was never implemented: use externalTrafficPolicy: Local to preserve source addresses"
-                      rule: "!self"
                   serviceType:
                     default: ClusterIP
                     enum:
@@ -4285,16 +4196,6 @@ spec:
                 - null
                 nullable: true
                 type: string
-              statusDetail:
-                enum:
-                - Transitions
-                - Sampled
-                - null
-                nullable: true
-                type: string
-                x-kubernetes-validations:
-                - message: "Sampled was never implemented: delete the field, and use the metrics of the nodes"
-                  rule: self == 'Transitions'
               store:
                 nullable: true
                 properties:
@@ -4729,12 +4630,6 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
-              peersConnected:
-                format: int32
-                maximum: 100000.0
-                minimum: 0.0
-                nullable: true
-                type: integer
               problems:
                 items:
                   properties:
@@ -4824,36 +4719,10 @@ spec:
                 maxLength: 1024
                 nullable: true
                 type: string
-              shards:
-                nullable: true
-                properties:
-                  owned:
-                    format: int32
-                    maximum: 4096.0
-                    minimum: 0.0
-                    type: integer
-                  total:
-                    format: int32
-                    maximum: 4096.0
-                    minimum: 0.0
-                    type: integer
-                  unowned:
-                    format: int32
-                    maximum: 4096.0
-                    minimum: 0.0
-                    type: integer
-                required:
-                - owned
-                - total
-                - unowned
-                type: object
               storeId:
                 maxLength: 64
                 nullable: true
                 type: string
-              storeReachable:
-                nullable: true
-                type: boolean
               updatedReplicas:
                 format: int32
                 maximum: 100000.0
@@ -4869,7 +4738,7 @@ spec:
         - message: metadata.name must be at most 63 characters long, because it is used in labels
           rule: self.metadata.name.size() <= 63
     served: true
-    storage: true
+    storage: false
     subresources:
       scale:
         labelSelectorPath: .status.selector

@@ -36,7 +36,7 @@ pub(super) fn streams(
     }
     PeerStreams {
         endpoints,
-        // A node of an earlier release ignores `pairing`. With a pin that no certificate has, it refuses the peer.
+        // Only the site key authenticates the peer. No certificate has this pin, so any other stream from its domain fails.
         proof: AuthMethod::Certificate,
         keys: ["paired".into()].into(),
         require_tls: true,

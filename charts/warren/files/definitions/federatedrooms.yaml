@@ -212,11 +212,9 @@ spec:
                           optionalOldSelf: true
                           rule: "oldSelf.hasValue() && oldSelf.value() == self || [type(self) == int ? 0 : 24 * int(duration(self.replace('d', 'h'))) - 23 * int(duration(self.replace('d', 'ns')))].all(n, n > 999000000 && n <= 315360000000000000)"
                       maxMessages:
-                        description: |-
-                          The maximum number of messages; 0 disables history. 0 to 500. Values from 501 to 1000 are deprecated and mean
-                          500. Default 50.
+                        description: The maximum number of messages; 0 disables history. 0 to 500. Default 50.
                         format: int32
-                        maximum: 1000.0
+                        maximum: 500.0
                         minimum: 0.0
                         nullable: true
                         type: integer
@@ -353,17 +351,6 @@ spec:
                       room with a password is not offered. Default false.
                     nullable: true
                     type: boolean
-                  collision:
-                    description: "Deprecated: a conflicting nickname always gets an alias. Alias has no effect, and Strict is refused."
-                    enum:
-                    - Alias
-                    - Strict
-                    - null
-                    nullable: true
-                    type: string
-                    x-kubernetes-validations:
-                    - message: "Strict was never implemented: delete the field"
-                      rule: self == 'Alias'
                   downlinks:
                     default: []
                     description: |-
@@ -411,19 +398,11 @@ spec:
                     nullable: true
                     type: boolean
                   jidExposure:
-                    description: |-
-                      Consent to sharing the occupants' real JIDs with peers. Required for a semi-anonymous room, unless it is only
-                      on equal sites. Real: peers receive the JIDs, as XEP-0289 specifies, so their administrators and moderators can
-                      see them. Alias is deprecated and refused.
+                    description: "Real: peers receive the occupants' real JIDs."
                     enum:
                     - Real
-                    - Alias
-                    - null
                     nullable: true
                     type: string
-                    x-kubernetes-validations:
-                    - message: "Alias was never implemented: write Real, or do not federate the room"
-                      rule: self == 'Real'
                   remoteMembers:
                     default: Listed
                     description: |-
@@ -523,29 +502,6 @@ spec:
                         - PrimaryPrimary
                         - PrimaryReplica
                         type: string
-                      profile:
-                        description: "Deprecated: use profile of the FederationPeer. Normal has no effect, and the other values are refused."
-                        enum:
-                        - Normal
-                        - Slow
-                        - HF
-                        - null
-                        nullable: true
-                        type: string
-                        x-kubernetes-validations:
-                        - message: "the field was never implemented: use profile of the FederationPeer"
-                          rule: self == 'Normal'
-                      sync:
-                        description: "Deprecated: use join. WhenOccupied has no effect, and Mirrored is refused."
-                        enum:
-                        - WhenOccupied
-                        - Mirrored
-                        - null
-                        nullable: true
-                        type: string
-                        x-kubernetes-validations:
-                        - message: "Mirrored was never implemented: use join: Always"
-                          rule: self == 'WhenOccupied'
                       whenCut:
                         description: |-
                           How a replica handles messages while its primary is unreachable. Refuse (default): senders get an error and can
@@ -859,38 +815,6 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
-              occupants:
-                description: "Deprecated and never set: use the metric warren_occupants."
-                nullable: true
-                properties:
-                  local:
-                    description: Occupants at this site.
-                    format: int32
-                    maximum: 100000000.0
-                    minimum: 0.0
-                    type: integer
-                  remote:
-                    description: Occupants at other sites.
-                    format: int32
-                    maximum: 100000000.0
-                    minimum: 0.0
-                    type: integer
-                  sampledAt:
-                    description: The time of the sample.
-                    format: date-time
-                    type: string
-                  total:
-                    description: All occupants.
-                    format: int32
-                    maximum: 100000000.0
-                    minimum: 0.0
-                    type: integer
-                required:
-                - local
-                - remote
-                - sampledAt
-                - total
-                type: object
               peerSummary:
                 description: The number of joined peers out of all peers, such as 2/3.
                 maxLength: 16
@@ -912,45 +836,10 @@ spec:
                       - Uplink
                       - Downlink
                       type: string
-                    error:
-                      description: "Deprecated and never set: use the condition Federated."
-                      nullable: true
-                      properties:
-                        message:
-                          description: A human-readable message.
-                          maxLength: 256
-                          type: string
-                        reason:
-                          description: A machine-readable reason.
-                          maxLength: 64
-                          type: string
-                      required:
-                      - message
-                      - reason
-                      type: object
-                    lastSync:
-                      description: "Deprecated and never set: use since."
-                      format: date-time
-                      nullable: true
-                      type: string
                     peer:
                       description: The name of the FederationPeer, or of the equal site.
                       maxLength: 63
                       type: string
-                    remoteOccupants:
-                      description: Deprecated and never set.
-                      format: int32
-                      maximum: 100000000.0
-                      minimum: 0.0
-                      nullable: true
-                      type: integer
-                    rttMillis:
-                      description: Deprecated and never set.
-                      format: int32
-                      maximum: 100000.0
-                      minimum: 0.0
-                      nullable: true
-                      type: integer
                     since:
                       description: The time of the last state change.
                       format: date-time
@@ -968,7 +857,6 @@ spec:
                       - Joined
                       - Degraded
                       - Unreachable
-                      - Denied
                       - Rejected
                       type: string
                   required:
@@ -998,7 +886,7 @@ spec:
     - jsonPath: .spec.serviceRef.name
     - jsonPath: .spec.serviceRef.namespace
     served: true
-    storage: false
+    storage: true
     subresources:
       status: {}
   - additionalPrinterColumns:
@@ -1154,7 +1042,7 @@ spec:
                           rule: "oldSelf.hasValue() && oldSelf.value() == self || [type(self) == int ? 0 : 24 * int(duration(self.replace('d', 'h'))) - 23 * int(duration(self.replace('d', 'ns')))].all(n, n > 999000000 && n <= 315360000000000000)"
                       maxMessages:
                         format: int32
-                        maximum: 1000.0
+                        maximum: 500.0
                         minimum: 0.0
                         nullable: true
                         type: integer
@@ -1248,16 +1136,6 @@ spec:
                   allSites:
                     nullable: true
                     type: boolean
-                  collision:
-                    enum:
-                    - Alias
-                    - Strict
-                    - null
-                    nullable: true
-                    type: string
-                    x-kubernetes-validations:
-                    - message: "Strict was never implemented: delete the field"
-                      rule: self == 'Alias'
                   downlinks:
                     default: []
                     items:
@@ -1296,13 +1174,8 @@ spec:
                   jidExposure:
                     enum:
                     - Real
-                    - Alias
-                    - null
                     nullable: true
                     type: string
-                    x-kubernetes-validations:
-                    - message: "Alias was never implemented: write Real, or do not federate the room"
-                      rule: self == 'Real'
                   remoteMembers:
                     default: Listed
                     enum:
@@ -1371,27 +1244,6 @@ spec:
                         - PrimaryPrimary
                         - PrimaryReplica
                         type: string
-                      profile:
-                        enum:
-                        - Normal
-                        - Slow
-                        - HF
-                        - null
-                        nullable: true
-                        type: string
-                        x-kubernetes-validations:
-                        - message: "the field was never implemented: use profile of the FederationPeer"
-                          rule: self == 'Normal'
-                      sync:
-                        enum:
-                        - WhenOccupied
-                        - Mirrored
-                        - null
-                        nullable: true
-                        type: string
-                        x-kubernetes-validations:
-                        - message: "Mirrored was never implemented: use join: Always"
-                          rule: self == 'WhenOccupied'
                       whenCut:
                         enum:
                         - Refuse
@@ -1627,33 +1479,6 @@ spec:
                 minimum: 0.0
                 nullable: true
                 type: integer
-              occupants:
-                nullable: true
-                properties:
-                  local:
-                    format: int32
-                    maximum: 100000000.0
-                    minimum: 0.0
-                    type: integer
-                  remote:
-                    format: int32
-                    maximum: 100000000.0
-                    minimum: 0.0
-                    type: integer
-                  sampledAt:
-                    format: date-time
-                    type: string
-                  total:
-                    format: int32
-                    maximum: 100000000.0
-                    minimum: 0.0
-                    type: integer
-                required:
-                - local
-                - remote
-                - sampledAt
-                - total
-                type: object
               peerSummary:
                 maxLength: 16
                 nullable: true
@@ -1667,38 +1492,9 @@ spec:
                       - Uplink
                       - Downlink
                       type: string
-                    error:
-                      nullable: true
-                      properties:
-                        message:
-                          maxLength: 256
-                          type: string
-                        reason:
-                          maxLength: 64
-                          type: string
-                      required:
-                      - message
-                      - reason
-                      type: object
-                    lastSync:
-                      format: date-time
-                      nullable: true
-                      type: string
                     peer:
                       maxLength: 63
                       type: string
-                    remoteOccupants:
-                      format: int32
-                      maximum: 100000000.0
-                      minimum: 0.0
-                      nullable: true
-                      type: integer
-                    rttMillis:
-                      format: int32
-                      maximum: 100000.0
-                      minimum: 0.0
-                      nullable: true
-                      type: integer
                     since:
                       format: date-time
                       nullable: true
@@ -1710,7 +1506,6 @@ spec:
                       - Joined
                       - Degraded
                       - Unreachable
-                      - Denied
                       - Rejected
                       type: string
                   required:
@@ -1738,6 +1533,6 @@ spec:
     selectableFields:
     - jsonPath: .spec.serviceRef.name
     served: true
-    storage: true
+    storage: false
     subresources:
       status: {}

@@ -325,18 +325,12 @@ spec:
                 pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
                 x-kubernetes-int-or-string: true
               direction:
-                description: |-
-                  Deprecated: use rooms, and federation.uplink of each FederatedRoom. Both has no effect, and the other values are
-                  refused.
-                enum:
-                - Both
-                - Inbound
-                - Outbound
-                - null
+                description: "Removed: use rooms, and federation.uplink of each FederatedRoom."
+                maxLength: 8
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: "the field was never implemented: use rooms, and federation.uplink of each FederatedRoom"
+                - message: "the field has been removed: use rooms, and federation.uplink of each FederatedRoom"
                   rule: self == 'Both'
               domain:
                 description: |-
@@ -399,6 +393,7 @@ spec:
                       Default: what arrives within two minutes with the profile Auto, 32Ki with HF, 1Mi with Slow, and otherwise the
                       MucService's files.maxFileBytes.
                     maxLength: 32
+                    maximum: 4294967296.0
                     minimum: 0.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
@@ -411,6 +406,7 @@ spec:
                       The maximum total size of the files from the peer and the sites behind it. 0 to 1Pi, where 0 stores none.
                       Default: three quarters of the MucService's files.siteQuotaBytes.
                     maxLength: 32
+                    maximum: 1125899906842624.0
                     minimum: 0.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
@@ -431,15 +427,12 @@ spec:
                 - Xep
                 type: string
               jidExposure:
-                description: "Deprecated and refused: use federation.jidExposure of each FederatedRoom."
-                enum:
-                - Real
-                - Alias
-                - null
+                description: "Removed: use federation.jidExposure of each FederatedRoom."
+                maxLength: 8
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: "the field was never implemented: set federation.jidExposure in each FederatedRoom"
+                - message: "the field has been removed: set federation.jidExposure in each FederatedRoom"
                   rule: "false"
               limits:
                 description: |-
@@ -567,21 +560,20 @@ spec:
                     type: array
                     x-kubernetes-list-type: set
                   namespaces:
-                    description: "Deprecated and refused: use localparts."
+                    description: "Removed: use localparts."
                     nullable: true
                     properties:
                       from:
                         default: Same
                         description: |-
                           Same (default): only the service's own namespace, and the tenants. All: every namespace, with any unused name
-                          and any peer. Selector is deprecated and refused.
+                          and any peer.
                         enum:
                         - Same
                         - All
-                        - Selector
                         type: string
                       selector:
-                        description: "Deprecated and refused: use from: Same or All."
+                        description: "Removed: use tenants."
                         nullable: true
                         properties:
                           matchLabels:
@@ -594,15 +586,8 @@ spec:
                             type: object
                         type: object
                     type: object
-                  onDemand:
-                    description: "Deprecated: use theirRooms on the joining site. false has no effect, and true is refused."
-                    nullable: true
-                    type: boolean
-                    x-kubernetes-validations:
-                    - message: "the field was never implemented: use theirRooms on the joining site"
-                      rule: "!self"
                   selector:
-                    description: "Deprecated and refused: use localparts."
+                    description: "Removed: use localparts."
                     nullable: true
                     properties:
                       matchLabels:
@@ -618,10 +603,10 @@ spec:
                 x-kubernetes-validations:
                 - message: "set exactly one of localparts and all: true"
                   rule: has(self.localparts) != (has(self.all) && self.all)
-                - message: "selector and namespaces were never implemented: list the rooms in localparts"
+                - message: "selector and namespaces have been removed: list the rooms in localparts"
                   optionalOldSelf: true
                   rule: oldSelf.hasValue() || (!has(self.selector) && !has(self.namespaces))
-                - message: "selector and namespaces were never implemented: list the rooms in localparts"
+                - message: "selector and namespaces have been removed: list the rooms in localparts"
                   rule: >-
                     (!has(self.selector) && !has(self.namespaces)) || !(!has(oldSelf.selector) &&
                     !has(oldSelf.namespaces))
@@ -936,22 +921,6 @@ spec:
             description: The observed state of a FederationPeer.
             nullable: true
             properties:
-              certificate:
-                description: Deprecated and never set.
-                nullable: true
-                properties:
-                  fingerprint:
-                    description: The SHA-256 fingerprint in hexadecimal.
-                    maxLength: 64
-                    type: string
-                  notAfter:
-                    description: The expiry time.
-                    format: date-time
-                    type: string
-                required:
-                - fingerprint
-                - notAfter
-                type: object
               conditions:
                 default: []
                 description: |-
@@ -1007,58 +976,9 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
-              lastConnected:
-                description: "Deprecated and never set: use status.peers[].since of each FederatedRoom."
-                format: date-time
-                nullable: true
-                type: string
-              lastError:
-                description: "Deprecated and never set: use the condition Federated of each FederatedRoom."
-                nullable: true
-                properties:
-                  message:
-                    description: A human-readable message.
-                    maxLength: 256
-                    type: string
-                  reason:
-                    description: A machine-readable reason.
-                    maxLength: 64
-                    type: string
-                required:
-                - message
-                - reason
-                type: object
-              link:
-                description: Deprecated and never set.
-                nullable: true
-                properties:
-                  auth:
-                    description: The authentication mechanism.
-                    maxLength: 16
-                    type: string
-                  direction:
-                    description: The side that opened the stream.
-                    maxLength: 16
-                    type: string
-                  tls:
-                    description: The TLS version, or empty.
-                    maxLength: 16
-                    type: string
-                required:
-                - auth
-                - direction
-                - tls
-                type: object
               observedGeneration:
                 description: The generation of the spec that this status reflects.
                 format: int64
-                minimum: 0.0
-                nullable: true
-                type: integer
-              rooms:
-                description: "Deprecated and never set: use status.peers of each FederatedRoom."
-                format: int32
-                maximum: 100000000.0
                 minimum: 0.0
                 nullable: true
                 type: integer
@@ -1104,19 +1024,6 @@ spec:
                 required:
                 - state
                 type: object
-              state:
-                description: "Deprecated and never set: use status.peers[].state of each FederatedRoom."
-                enum:
-                - Idle
-                - Connecting
-                - Joined
-                - Degraded
-                - Unreachable
-                - Denied
-                - Rejected
-                - null
-                nullable: true
-                type: string
             type: object
         required:
         - spec
@@ -1126,7 +1033,7 @@ spec:
         - message: metadata.name must be at most 63 characters long, because it is used in labels
           rule: self.metadata.name.size() <= 63
     served: true
-    storage: false
+    storage: true
     subresources:
       status: {}
   - additionalPrinterColumns:
@@ -1365,15 +1272,11 @@ spec:
                 pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
                 x-kubernetes-int-or-string: true
               direction:
-                enum:
-                - Both
-                - Inbound
-                - Outbound
-                - null
+                maxLength: 8
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: "the field was never implemented: use rooms, and federation.uplink of each FederatedRoom"
+                - message: "the field has been removed: use rooms, and federation.uplink of each FederatedRoom"
                   rule: self == 'Both'
               domain:
                 maxLength: 253
@@ -1419,6 +1322,7 @@ spec:
                 properties:
                   autoFetchBytes:
                     maxLength: 32
+                    maximum: 4294967296.0
                     minimum: 0.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
@@ -1428,6 +1332,7 @@ spec:
                       rule: "[(type(self) == int ? double(self) : quantity(self).asApproximateFloat())].all(n, n + 1.0 > 0.0 && n <= 4294967296.5)"
                   quotaBytes:
                     maxLength: 32
+                    maximum: 1125899906842624.0
                     minimum: 0.0
                     nullable: true
                     pattern: ^([0-9]+(\.[0-9]*)?|\.[0-9]+)([KMGTPE]i|[kMGTPE]|[eE]\+?[0-9]+)?$
@@ -1445,14 +1350,11 @@ spec:
                 - Xep
                 type: string
               jidExposure:
-                enum:
-                - Real
-                - Alias
-                - null
+                maxLength: 8
                 nullable: true
                 type: string
                 x-kubernetes-validations:
-                - message: "the field was never implemented: set federation.jidExposure in each FederatedRoom"
+                - message: "the field has been removed: set federation.jidExposure in each FederatedRoom"
                   rule: "false"
               limits:
                 nullable: true
@@ -1541,7 +1443,6 @@ spec:
                         enum:
                         - Same
                         - All
-                        - Selector
                         type: string
                       selector:
                         nullable: true
@@ -1555,12 +1456,6 @@ spec:
                             type: object
                         type: object
                     type: object
-                  onDemand:
-                    nullable: true
-                    type: boolean
-                    x-kubernetes-validations:
-                    - message: "the field was never implemented: use theirRooms on the joining site"
-                      rule: "!self"
                   selector:
                     nullable: true
                     properties:
@@ -1576,10 +1471,10 @@ spec:
                 x-kubernetes-validations:
                 - message: "set exactly one of localparts and all: true"
                   rule: has(self.localparts) != (has(self.all) && self.all)
-                - message: "selector and namespaces were never implemented: list the rooms in localparts"
+                - message: "selector and namespaces have been removed: list the rooms in localparts"
                   optionalOldSelf: true
                   rule: oldSelf.hasValue() || (!has(self.selector) && !has(self.namespaces))
-                - message: "selector and namespaces were never implemented: list the rooms in localparts"
+                - message: "selector and namespaces have been removed: list the rooms in localparts"
                   rule: >-
                     (!has(self.selector) && !has(self.namespaces)) || !(!has(oldSelf.selector) &&
                     !has(oldSelf.namespaces))
@@ -1833,19 +1728,6 @@ spec:
                 type: Ready
             nullable: true
             properties:
-              certificate:
-                nullable: true
-                properties:
-                  fingerprint:
-                    maxLength: 64
-                    type: string
-                  notAfter:
-                    format: date-time
-                    type: string
-                required:
-                - fingerprint
-                - notAfter
-                type: object
               conditions:
                 default: []
                 items:
@@ -1876,48 +1758,8 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
-              lastConnected:
-                format: date-time
-                nullable: true
-                type: string
-              lastError:
-                nullable: true
-                properties:
-                  message:
-                    maxLength: 256
-                    type: string
-                  reason:
-                    maxLength: 64
-                    type: string
-                required:
-                - message
-                - reason
-                type: object
-              link:
-                nullable: true
-                properties:
-                  auth:
-                    maxLength: 16
-                    type: string
-                  direction:
-                    maxLength: 16
-                    type: string
-                  tls:
-                    maxLength: 16
-                    type: string
-                required:
-                - auth
-                - direction
-                - tls
-                type: object
               observedGeneration:
                 format: int64
-                minimum: 0.0
-                nullable: true
-                type: integer
-              rooms:
-                format: int32
-                maximum: 100000000.0
                 minimum: 0.0
                 nullable: true
                 type: integer
@@ -1950,18 +1792,6 @@ spec:
                 required:
                 - state
                 type: object
-              state:
-                enum:
-                - Idle
-                - Connecting
-                - Joined
-                - Degraded
-                - Unreachable
-                - Denied
-                - Rejected
-                - null
-                nullable: true
-                type: string
             type: object
         required:
         - spec
@@ -1971,6 +1801,6 @@ spec:
         - message: metadata.name must be at most 63 characters long, because it is used in labels
           rule: self.metadata.name.size() <= 63
     served: true
-    storage: true
+    storage: false
     subresources:
       status: {}
