@@ -45,10 +45,11 @@ use std::time::Duration;
 use bytes::Bytes;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, watch};
+use warren_model::backoff::Backoff;
 use warren_model::{Now, S2sConfig, ServiceConfig};
 use warren_node::{Input, Node};
 use warren_room::Site;
-use warren_stream::Backoff;
+use warren_stream::jitter;
 
 use super::{LinkEvent, LinkOptions};
 use crate::cluster::{Cluster, PeerLinkEvent};
@@ -122,7 +123,7 @@ impl Streams {
             service: service.clone(),
             policy: policy.clone(),
             options: options.clone(),
-            backoff: Backoff::new(INITIAL_RETRY_DELAY.min(options.retry_max), options.retry_max),
+            backoff: Backoff::default(),
             seed: options.seed,
             state: State::Waiting(now.mono),
             connects: 0,
@@ -223,7 +224,7 @@ impl Streams {
                 }
                 Err(error) => {
                     self.seed = self.seed.wrapping_add(1);
-                    let wait = self.backoff.next(self.seed);
+                    let wait = jitter(self.backoff.advance(INITIAL_RETRY_DELAY, self.options.retry_max), self.seed);
                     tracing::warn!(retry_ms = wait.as_millis(), "cannot start the S2S listener: {error:#}");
                     self.failure = Some(format!("{error:#}"));
                     self.state = State::Waiting(now.mono + wait);

@@ -8,17 +8,17 @@
 #![forbid(unsafe_code)]
 
 mod acks;
-pub mod backoff;
 pub mod close;
 pub mod component;
 pub mod dialback;
 pub mod incoming;
+mod jitter;
 pub mod outgoing;
 mod wire;
 
-pub use backoff::Backoff;
 pub use close::CloseReason;
 pub use component::{Component, ComponentConfig, Event};
 pub use dialback::DialbackSecrets;
 pub use incoming::Incoming;
+pub use jitter::jitter;
 pub use outgoing::Outgoing;

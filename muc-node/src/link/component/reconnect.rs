@@ -9,7 +9,8 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::time::{interval, timeout};
-use warren_stream::Backoff;
+use warren_model::backoff::Backoff;
+use warren_stream::jitter;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval at which further attempts start while the earlier ones have had no response.
@@ -26,8 +27,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(15);
 /// The delays between connection attempts. All times are monotonic.
 pub(super) struct RetrySchedule {
     backoff: Backoff,
-    /// The delay during `FAST_RETRY_PERIOD`. Its maximum equals its initial value, so it only adds jitter.
-    fast: Backoff,
+    max_delay: Duration,
     seed: u64,
     /// The time of the first failed attempt since the server last accepted a connection.
     unreachable_since: Option<Duration>,
@@ -37,16 +37,19 @@ pub(super) struct RetrySchedule {
 impl RetrySchedule {
     /// Creates a schedule whose delays do not exceed `max_delay`. `seed` determines the jitter.
     pub fn new(max_delay: Duration, seed: u64) -> Self {
-        let initial = INITIAL_RETRY_DELAY.min(max_delay);
-        let (backoff, fast) = (Backoff::new(initial, max_delay), Backoff::new(initial, initial));
-        Self { backoff, fast, seed, unreachable_since: None, last_warning: None }
+        Self { backoff: Backoff::default(), max_delay, seed, unreachable_since: None, last_warning: None }
     }
 
     /// Returns the delay after an attempt that did not establish a TCP connection.
     pub fn after_connect_failure(&mut self, now: Duration) -> Duration {
         self.seed = self.seed.wrapping_add(1);
         let since = *self.unreachable_since.get_or_insert(now);
-        if now < since + FAST_RETRY_PERIOD { self.fast.next(self.seed) } else { self.backoff.next(self.seed) }
+        let delay = if now < since + FAST_RETRY_PERIOD {
+            INITIAL_RETRY_DELAY.min(self.max_delay)
+        } else {
+            self.backoff.advance(INITIAL_RETRY_DELAY, self.max_delay)
+        };
+        jitter(delay, self.seed)
     }
 
     /// Returns the delay after a connection has ended. `uptime` is the time since its handshake, if that completed.
@@ -56,7 +59,7 @@ impl RetrySchedule {
         if uptime.is_some_and(|uptime| uptime >= MIN_STABLE_UPTIME) {
             self.backoff.reset();
         }
-        self.backoff.next(self.seed)
+        jitter(self.backoff.advance(INITIAL_RETRY_DELAY, self.max_delay), self.seed)
     }
 
     /// Whether to log a failed attempt at `now`.

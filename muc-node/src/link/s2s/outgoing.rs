@@ -8,8 +8,9 @@ use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::{self, error::TrySendError};
 use warren_model::Now;
+use warren_model::backoff::Backoff;
 use warren_node::Node;
-use warren_stream::{Backoff, CloseReason};
+use warren_stream::{CloseReason, jitter};
 use warren_xmpp::{Limits, StreamCondition};
 
 use super::compact::Links;
@@ -62,8 +63,8 @@ pub(super) struct Outgoing {
     /// whenever the server closes a new stream with `policy-violation`. The node drops larger stanzas, because it would
     /// otherwise resend one oversized stanza forever and block all later ones.
     size_limits: BTreeMap<Box<str>, (usize, Duration)>,
-    /// The initial backoff state for a new domain.
-    backoff: Backoff,
+    /// The first and the longest delay after a failure.
+    retry_delays: (Duration, Duration),
     seed: u64,
     /// The earliest time at which a failed domain may be retried.
     next_retry: Option<Duration>,
@@ -97,8 +98,8 @@ enum State {
 }
 
 impl Outgoing {
-    pub fn new(backoff: Backoff, seed: u64) -> Self {
-        Self { streams: BTreeMap::new(), size_limits: BTreeMap::new(), backoff, seed, next_retry: None }
+    pub fn new(retry_delays: (Duration, Duration), seed: u64) -> Self {
+        Self { streams: BTreeMap::new(), size_limits: BTreeMap::new(), retry_delays, seed, next_retry: None }
     }
 
     /// Closes all streams gracefully by dropping their channels.
@@ -197,7 +198,8 @@ impl Outgoing {
     pub fn on_failed(&mut self, domain: &str, max_delay: Duration, now: Duration) -> Option<Duration> {
         let stream = self.streams.get_mut(domain)?;
         self.seed = self.seed.wrapping_add(1);
-        let wait = stream.backoff.next(self.seed).min(max_delay);
+        let (first, max) = self.retry_delays;
+        let wait = jitter(stream.backoff.advance(first, max), self.seed).min(max_delay);
         stream.state = State::Failed(now + wait);
         self.next_retry = Some(self.next_retry.map_or(now + wait, |retry| retry.min(now + wait)));
         Some(wait)
@@ -281,8 +283,7 @@ impl Outgoing {
             return None;
         }
         let (sender, buffers) = mpsc::channel(MAX_QUEUED_BUFFERS);
-        let backoff = self.backoff;
-        let new = || Stream { state: State::Failed(now), backoff };
+        let new = || Stream { state: State::Failed(now), backoff: Backoff::default() };
         self.streams.entry(domain.into()).or_insert_with(new).state = State::Connecting { buffers: sender, since: now };
         Some(buffers)
     }
@@ -318,7 +319,7 @@ mod tests {
     }
 
     fn outgoing() -> Outgoing {
-        Outgoing::new(Backoff::new(secs(1), secs(60)), 1)
+        Outgoing::new((secs(1), secs(60)), 1)
     }
 
     #[test]
@@ -329,7 +330,7 @@ mod tests {
         for n in 1..MAX_STREAMS {
             let name = format!("{n}.lit");
             let state = State::Connecting { buffers: buffers.clone(), since: secs(0) };
-            outgoing.streams.insert(name.as_str().into(), Stream { state, backoff: Backoff::new(secs(1), secs(60)) });
+            outgoing.streams.insert(name.as_str().into(), Stream { state, backoff: Backoff::default() });
             outgoing.on_online(&name, secs(if n == 7 { 1 } else { 2 }));
         }
         assert!(outgoing.connect("last.lit", MAX_CONNECTING, secs(0)).is_some());

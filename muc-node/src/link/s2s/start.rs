@@ -13,7 +13,6 @@ use tokio::sync::{mpsc, watch};
 use warren_model::{Now, S2sConfig, ServiceConfig};
 use warren_node::Input;
 use warren_room::Site;
-use warren_stream::Backoff;
 
 use super::compact::{Links, Negotiations};
 use super::outgoing::Outgoing;
@@ -49,9 +48,9 @@ impl Open {
             let _guard = runtime.enter();
             args.resolver()?
         };
-        let backoff = Backoff::new(INITIAL_RETRY_DELAY.min(options.retry_max), options.retry_max);
+        let retry_delays = (INITIAL_RETRY_DELAY, options.retry_max);
         let (traffic, negotiations) = (TrafficTable::default(), Negotiations::default());
-        let mut links = Links::new(negotiations.clone(), traffic.clone(), backoff, options.seed);
+        let mut links = Links::new(negotiations.clone(), traffic.clone(), retry_delays, options.seed);
         traffic.set_peers(site);
         links.set_peers(site, now.mono);
         let (site, peers) = Peers::new(site.clone());
@@ -87,7 +86,7 @@ impl Open {
             shared,
             shutdown,
             site,
-            outgoing: Outgoing::new(backoff, options.seed),
+            outgoing: Outgoing::new(retry_delays, options.seed),
             links,
             traffic,
             stream_events,

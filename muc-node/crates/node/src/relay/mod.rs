@@ -20,7 +20,7 @@ use std::time::Duration;
 
 use warren_model::{FlavourHint, Incarnation, LinkProfile, Now, Pairing, PeerConfig, StandbyRole};
 use warren_room::Site;
-use warren_stream::{Backoff, CloseReason};
+use warren_stream::CloseReason;
 
 pub use self::message::{Buffer, Holding, Message, Priority, Rank};
 use self::peer::Peer;
@@ -76,7 +76,7 @@ pub struct Relay {
     /// The configuration that was last applied.
     site: Arc<Site>,
     idle_dial_delay: fn(LinkProfile) -> Duration,
-    backoff: Backoff,
+    retry_delays: (Duration, Duration),
     seed: u64,
     next_dial: Option<Duration>,
     effects: Vec<(Box<str>, Effect)>,
@@ -84,14 +84,15 @@ pub struct Relay {
 
 impl Relay {
     /// Creates a relay without peers. `idle_dial_delay` gives the time for which a site without output lets the other
-    /// one dial first. `backoff` delays the dial after a faulty or short-lived connection, with jitter from `seed`.
-    pub fn new(idle_dial_delay: fn(LinkProfile) -> Duration, backoff: Backoff, seed: u64) -> Self {
+    /// one dial first. `retry_delays` are the first and the longest delay after a faulty or short-lived connection.
+    /// `seed` determines their jitter.
+    pub fn new(idle_dial_delay: fn(LinkProfile) -> Duration, retry_delays: (Duration, Duration), seed: u64) -> Self {
         Self {
             peers: BTreeMap::new(),
             standbys: BTreeMap::new(),
             site: Arc::default(),
             idle_dial_delay,
-            backoff,
+            retry_delays,
             seed,
             next_dial: None,
             effects: Vec::new(),
@@ -122,7 +123,7 @@ impl Relay {
                 // Two idle sites that start together must not dial at the same time. Of two paired sites, only one dials.
                 let turn = if config.streams.pairing.is_some() { 0 } else { 1 + u32::from(**domain < *site.domain) };
                 let delay = (self.idle_dial_delay)(config.profile()) * turn;
-                let mut peer = Peer::new(domain.clone(), delay, self.backoff, now);
+                let mut peer = Peer::new(domain.clone(), delay, self.retry_delays, now);
                 self.effects.extend(peer.take_effects());
                 self.effects.push((domain.clone(), Effect::Abandon));
                 self.peers.insert(domain.clone(), peer);

@@ -7,7 +7,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use warren_model::Incarnation;
-use warren_stream::{Backoff, CloseReason};
+use warren_model::backoff::Backoff;
+use warren_stream::{CloseReason, jitter};
 use warren_xmpp::StreamCondition;
 
 use super::feed::{Demand, Feed, RemoteFeed};
@@ -38,6 +39,7 @@ pub(super) struct Peer {
     /// When to dial although there is no output. `None` while this node has an XML stream.
     idle_dial_at: Option<Duration>,
     idle_dial_delay: Duration,
+    retry_delays: (Duration, Duration),
     backoff: Backoff,
     last_report: LinkReport,
     effects: Vec<Effect>,
@@ -78,7 +80,7 @@ struct Remote {
 }
 
 impl Peer {
-    pub fn new(domain: Box<str>, idle_dial_delay: Duration, backoff: Backoff, now: Duration) -> Self {
+    pub fn new(domain: Box<str>, idle_dial_delay: Duration, retry_delays: (Duration, Duration), now: Duration) -> Self {
         Self {
             domain,
             route: Route::None,
@@ -87,7 +89,8 @@ impl Peer {
             not_before: now,
             idle_dial_at: Some(now + idle_dial_delay),
             idle_dial_delay,
-            backoff,
+            retry_delays,
+            backoff: Backoff::default(),
             last_report: LinkReport::default(),
             effects: vec![Effect::Send(None, Message::Query)],
         }
@@ -187,7 +190,8 @@ impl Peer {
             return;
         }
         let delay = if matches!(end, End::Fault(_)) || now < local.since + MIN_LIFETIME {
-            self.backoff.next(seed)
+            let (first, max) = self.retry_delays;
+            jitter(self.backoff.advance(first, max), seed)
         } else {
             self.backoff.reset();
             Duration::ZERO

@@ -10,7 +10,6 @@ use warren_model::{Incarnation, Now};
 use warren_node::relay::{Buffer, Effect, Rank, Relay};
 use warren_node::{Input, Node};
 use warren_room::Site;
-use warren_stream::Backoff;
 
 use super::{Event, Negotiations, wire};
 use crate::cluster::{Cluster, PeerLinkEvent};
@@ -34,9 +33,14 @@ pub(in crate::link::s2s) struct Links {
 }
 
 impl Links {
-    pub fn new(negotiations: Negotiations, traffic: TrafficTable, backoff: Backoff, seed: u64) -> Self {
+    pub fn new(
+        negotiations: Negotiations,
+        traffic: TrafficTable,
+        retry_delays: (Duration, Duration),
+        seed: u64,
+    ) -> Self {
         Self {
-            relay: Relay::new(idle_dial_delay, backoff, seed),
+            relay: Relay::new(idle_dial_delay, retry_delays, seed),
             connections: BTreeMap::new(),
             negotiations,
             traffic,
@@ -202,8 +206,8 @@ mod tests {
             (Some(PeerConfig { slow: false, ..pinned("aa") }), true),
             (None, true),
         ] {
-            let (backoff, now) = (Backoff::new(Duration::from_secs(1), Duration::from_secs(8)), Duration::ZERO);
-            let mut links = Links::new(Negotiations::default(), TrafficTable::default(), backoff, 1);
+            let (retry_delays, now) = ((Duration::from_secs(1), Duration::from_secs(8)), Duration::ZERO);
+            let mut links = Links::new(Negotiations::default(), TrafficTable::default(), retry_delays, 1);
             links.set_peers(&site(Some(pinned("aa"))), now);
             let (adopt, mut adopted) = oneshot::channel();
             links.handle(PEER, Rank::new(1, 0), Event::Established { dialled: false, adopt }, now);

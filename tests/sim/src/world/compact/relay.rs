@@ -6,7 +6,6 @@ use std::time::Duration;
 use warren_model::LinkProfile;
 use warren_node::relay::{Effect, End, Rank, Relay};
 use warren_room::Site;
-use warren_stream::Backoff;
 use warren_xmpp::{Stanza, elements};
 
 use super::peer_of;
@@ -33,9 +32,9 @@ pub(crate) struct NodeRelay {
 impl NodeRelay {
     pub(crate) fn new(at: Location, seed: u64) -> Self {
         let idle_dial_delay = |profile| Duration::from_secs(if profile == LinkProfile::Hf { 180 } else { 4 });
-        let backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
+        let retry_delays = (Duration::from_millis(500), Duration::from_secs(30));
         Self {
-            relay: Relay::new(idle_dial_delay, backoff, seed),
+            relay: Relay::new(idle_dial_delay, retry_delays, seed),
             peer: peer_of(at),
             site: Arc::default(),
             generation: 0,

@@ -24,8 +24,8 @@ struct Nodes {
 
 impl Nodes {
     fn new(count: usize) -> Self {
-        let backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(16));
-        let peers = (0..count).map(|_| Peer::new("ship.lit".into(), IDLE_DIAL_DELAY, backoff, Duration::ZERO));
+        let retry_delays = (Duration::from_secs(2), Duration::from_secs(16));
+        let peers = (0..count).map(|_| Peer::new("ship.lit".into(), IDLE_DIAL_DELAY, retry_delays, Duration::ZERO));
         let mut nodes = Self { peers: peers.collect(), logs: vec![Vec::new(); count], written: Vec::new(), closed: 0 };
         nodes.settle();
         nodes

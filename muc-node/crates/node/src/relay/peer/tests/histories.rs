@@ -56,8 +56,9 @@ struct Site {
 
 impl Site {
     fn new() -> Self {
-        let backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(16));
-        let peers = std::array::from_fn(|_| Peer::new("ship.lit".into(), IDLE_DIAL_DELAY, backoff, Duration::ZERO));
+        let retry_delays = (Duration::from_secs(2), Duration::from_secs(16));
+        let peers =
+            std::array::from_fn(|_| Peer::new("ship.lit".into(), IDLE_DIAL_DELAY, retry_delays, Duration::ZERO));
         Self { peers, mesh: Default::default(), sent: Vec::new(), generation: 0 }
     }
 
