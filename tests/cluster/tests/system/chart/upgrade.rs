@@ -186,7 +186,10 @@ fn scenario(tool: Tool, crds: Crds, test: impl AsyncFnOnce(&Site<'_>) -> Result<
         // Only the CRDs of early releases have admitted this value.
         let early_chart = format!("{REPOSITORY}/tests/releases/e68484c4/charts/warren-0.1.0.tgz");
         let early_crds = NamedTempFile::with_suffix(".yaml")?;
-        fs::write(&early_crds, site.helm(tool, &["template", &early_chart, "-s=templates/definitions.yaml"]).await?)?;
+        fs::write(
+            &early_crds,
+            site.helm(Tool::Template, &["template", &early_chart, "-s=templates/definitions.yaml"]).await?,
+        )?;
         site.deploy_operator(&early_chart, &early_crds.path().display().to_string()).await?;
         let peer = json!({"apiVersion": "warren.chat/v1alpha1", "kind": "FederationPeer", "metadata": {"name": "inbound"},
             "spec": {"domain": "talk.norway.lit", "vouch": {"domains": ["norway.lit"]}, "direction": "Inbound"}});
