@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use clap::Args;
 use jid::BareJid;
-use warren_crds::types::DurationText;
 use warren_tls::Files;
 
 /// Certificate, key and CA for mutual TLS with the operator and other nodes.
@@ -36,7 +35,7 @@ impl TlsArgs {
 
 /// Parses a duration as manifests write it, such as `500ms` or `1m30s`.
 pub fn parse_duration(text: &str) -> Result<Duration, &'static str> {
-    DurationText(text.to_owned()).parse().ok_or("write numbers with the units ms, s, m or h, such as 500ms or 1m30s")
+    warren_crds::parse_duration(text).ok_or("write numbers with the units ms, s, m or h, such as 500ms or 1m30s")
 }
 
 /// Parses a domain and normalises it like the domain part of a JID.

@@ -114,7 +114,7 @@ pub struct Plan {
     pub is_rebuild: bool,
     skipped: Vec<SkippedFile>,
     /// The restrictions that the service and the peers would lift by omitting fields. An object without a step can be
-    /// among them, if an earlier release has stored it with a default of its own.
+    /// among them, if it was stored with another default.
     unstated: Vec<(ObjectName, UnstatedChange)>,
     /// All objects after all steps. Empty if no manifests were given.
     result: Registry,

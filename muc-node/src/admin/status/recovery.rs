@@ -18,7 +18,7 @@ const REFUSED_REMEDY: &str = "This site has lost data, so run `recover` first. S
 const RUNNING_REMEDY: &str = "Wait. If a site stays away, run `recover --end`, and `recover` when it is back.";
 const NO_PEER_REMEDY: &str = "Apply this site's FederationPeers, or run `recover --end`.";
 const AWAY_REMEDY: &str = "Run `recover` when the site is back, or accept the loss with `recover --end`.";
-const UNABLE_REMEDY: &str = "Upgrade that site and run `recover`, or accept the loss with `recover --end`.";
+const UNABLE_REMEDY: &str = "Only Warren sites can supply messages. Accept the loss with `recover --end`.";
 const TRUST_REMEDY: &str = "If that site would not forge messages, run `recover --trust SITE`. Otherwise accept the \
                             loss with `recover --end`.";
 const FILES_REMEDY: &str =

@@ -1,7 +1,6 @@
 //! Keeps the node's copy of the service-wide bans equal to the store.
 //!
-//! Each node reads the bans from the store. Nodes never send the list to each other, so those of earlier releases
-//! receive no message that they cannot parse. After a change, the administration API sends
+//! Each node reads the bans from the store. After a change, the administration API sends
 //! [`super::Command::ReloadBans`] to every node. A cluster member also polls the store, in case it misses that command.
 
 use std::time::Duration;

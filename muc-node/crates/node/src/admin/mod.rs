@@ -17,7 +17,7 @@ pub use warren_room::command::{
 pub(crate) use bans::{handle_bans_read, poll_bans, reload_bans};
 pub(crate) use calls::{AdminState, handle_completion, handle_read_result, handle_room_result, submit};
 
-/// An administrator's command to one node. Nodes exchange this type as JSON, also during a rolling upgrade.
+/// An administrator's command to one node. Nodes exchange this type as JSON.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub enum Command {
     /// Runs a command in one room. Fails with [`Error::Unavailable`] if another node owns the room. If the room does
