@@ -11,7 +11,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
 use warren_cluster::eventually;
 use warren_testkit::{
     figure,
-    peers::{Arrival, User},
+    peers::{Arrival, User, body_of, notice_type},
 };
 
 use super::world::{ROOM, World, XMPP_TIMEOUT};
@@ -201,11 +201,6 @@ impl Period {
 
 /// The periods whose messages the room has asked a user to send again.
 fn resend_periods(arrivals: &[Arrival]) -> Vec<Period> {
-    let stanzas = arrivals.iter().map(|arrival| &arrival.stanza);
-    stanzas
-        .filter(|stanza| {
-            stanza.children().any(|child| child.name() == "notice" && child.attr("type") == Some("resend"))
-        })
-        .filter_map(|stanza| Period::parse(&stanza.children().find(|child| child.name() == "body")?.text()))
-        .collect()
+    let notices = arrivals.iter().filter(|arrival| notice_type(&arrival.stanza) == Some("resend"));
+    notices.filter_map(|notice| Period::parse(&body_of(&notice.stanza)?)).collect()
 }
