@@ -10,6 +10,7 @@ mod listeners;
 mod network;
 mod paired;
 mod people;
+mod previous_init;
 mod previous_node;
 mod previous_site;
 mod system;

@@ -88,9 +88,7 @@ pub struct Period {
     last_at: UnixMs,
     /// Where the entries of the period begin. In a first period, [`Present::before_history`] and
     /// [`Present::history_since`].
-    #[serde(default)]
     history: Option<Seq>,
-    #[serde(default)]
     since: Option<UnixMs>,
     /// See [`Access::record_join`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -148,7 +146,7 @@ pub struct Access {
     /// In a copy: the last position that belongs to a source which has since been destroyed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     destroyed_through: Option<Seq>,
-    /// In a copy: the position up to which it was a room of this site alone. `None` if release 0.3.0 made the copy.
+    /// In a copy: the position up to which it was a room of this site alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     local_through: Option<Seq>,
     #[serde(skip)]

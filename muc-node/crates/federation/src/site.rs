@@ -61,8 +61,6 @@ pub struct Site {
     pub files: Option<FilesConfig>,
     /// The key with which a room recognises the uploader of a file.
     pub file_key: Secret,
-    /// Whether a room may move to a node that would store an overtaking message a second time, and ignore files.
-    pub has_older_nodes: bool,
     /// The last trusted time, while deletion by age is paused after a jump of the clock.
     pub expiry_paused_at: Option<UnixMs>,
     /// The open recovery from the peers.

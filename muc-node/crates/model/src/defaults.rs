@@ -18,13 +18,12 @@ pub struct Unset {
     pub max_messages: bool,
     /// `archive.maxBytes`
     pub max_bytes: bool,
-    /// All three limits of `archive`, in the room's own manifest and in its tenant's entry. `None` if a release before
-    /// 0.6.0 has stored the configuration.
+    /// All three limits of `archive`, in the room's own manifest and in its tenant's entry. `None` unless a room's
+    /// manifest has produced the configuration.
     pub own_retention: Option<bool>,
     /// `roomCreation`; always false for a room.
     pub room_creation: bool,
-    /// Whether the flags below are valid, because they were derived from a manifest. False for user-created rooms, and
-    /// for configurations stored by releases that did not track omitted fields.
+    /// Whether the flags below are valid, because they were derived from a manifest. False for user-created rooms.
     pub recorded: bool,
     /// `config.membersOnly`
     pub members_only: bool,
@@ -42,26 +41,6 @@ pub struct Unset {
     pub affiliations: bool,
     /// `federation`
     pub federation: bool,
-    /// `federation.remoteMembers`. False in the declarations that releases before 0.6.0 stored.
+    /// `federation.remoteMembers`
     pub remote_members: bool,
-}
-
-/// Serde defaults for fields that are missing from a stored configuration.
-///
-/// Only the earlier release 83d0614 stored configurations without these fields. Such a configuration keeps that
-/// release's behaviour.
-pub(crate) mod legacy {
-    use crate::{RemoteModeration, RemotePolicy, RoomCreation};
-
-    pub fn archive_disabled() -> bool {
-        true
-    }
-
-    pub fn room_creation() -> RoomCreation {
-        RoomCreation::Nobody
-    }
-
-    pub fn remote_policy() -> RemotePolicy {
-        RemotePolicy { moderation: RemoteModeration::Ignore, ..RemotePolicy::default() }
-    }
 }

@@ -8,12 +8,11 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use crate::backlog::BacklogLimits;
-use crate::defaults::legacy;
 use crate::{FastSettings, PeerFiles, PeerLimits, Secret, UnixMs};
 
 /// One allow-listed remote domain (`FederationPeer`).
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "nodes of earlier releases read the serialised form")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct PeerConfig {
     /// The remote room service's domain.
     pub domain: Box<str>,
@@ -54,12 +53,10 @@ pub struct PeerConfig {
     /// messages and the presences of occupants who join or leave.
     #[serde(default)]
     pub slow: bool,
-    /// Whether the slow connection is an HF radio link. Set only together with `slow`, so that a node that does not know
-    /// this field treats the peer as slow.
+    /// Whether the slow connection is an HF radio link. Set only together with `slow`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub hf: bool,
-    /// Set for the profile `Auto`. The other fields then have their values for a slow bearer, so that a node that does
-    /// not know this field treats the peer as slow.
+    /// Set for the profile `Auto`. The other fields then have their values for a slow bearer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub auto: Option<FastSettings>,
     /// Files stop when the link has carried this many IP bytes in a day.
@@ -89,7 +86,7 @@ pub struct PeerConfig {
     #[serde(default)]
     pub shares_archive: bool,
     /// The local effect of actions by the peer's moderators.
-    #[serde(default = "legacy::remote_policy")]
+    #[serde(default)]
     pub remote: RemotePolicy,
     /// How to connect to the peer and authenticate it in S2S mode.
     #[serde(default)]

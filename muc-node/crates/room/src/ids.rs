@@ -7,9 +7,8 @@
 //! id.
 //!
 //! An id has two formats. The *short* format is that block alone. The *long* format appends a hash of the room's
-//! address, so that no other room can claim the id for one of its own messages. New messages get long ids. Messages
-//! that the old Warren release 83d0614 logged keep their short ids. Another release, 18bf57b, gave clients long ids for
-//! those same messages, so lookups accept both formats.
+//! address, so that no other room can claim the id for one of its own messages. New messages get long ids. The
+//! messages up to [`RoomRows::legacy_head`] keep their short ids. Clients may hold either, so lookups accept both.
 
 use aes::Aes128;
 use aes::cipher::{BlockCipherDecrypt, BlockCipherEncrypt, KeyInit};
@@ -38,8 +37,7 @@ pub(crate) struct MessageDigest(pub u64);
 pub struct Keys {
     id: Aes128,
     room_hash: Box<str>,
-    /// Messages up to this room log position keep the short ids that an old release gave them. See
-    /// [`RoomRows::legacy_head`].
+    /// Messages up to this room log position keep their short ids. See [`RoomRows::legacy_head`].
     legacy_head: Seq,
     /// Holds the keyed state, which saves two SHA-256 blocks for each message.
     occupant: Hmac<Sha256>,
@@ -95,8 +93,8 @@ impl Keys {
     }
 
     /// The stanza id of a room log row, as clients and federated rooms see it. A message from another site keeps its
-    /// original id. Any other id is computed from the row's position. Rows that an old Warren release logged keep that
-    /// release's short format, which omits the hash of the room's address.
+    /// original id. Any other id is computed from the row's position. The short format omits the hash of the room's
+    /// address.
     pub fn row_id(&self, row: &LogRow) -> Box<str> {
         row.id.clone().unwrap_or_else(|| {
             let id = self.encode(row.epoch, row.seq);
@@ -172,8 +170,7 @@ impl Keys {
 
     /// The occupant id of a user who joined this room directly (`peer` is `None`) or through the federated room `peer`.
     ///
-    /// If the room dates from the old Warren release 83d0614, the id also depends on the address of `peer`. That
-    /// release computed ids this way, and clients have stored them.
+    /// In a room with short message ids, the id also depends on the address of `peer`. Clients have stored such ids.
     pub(crate) fn occupant_id_via(&self, user: &BareJid, peer: Option<&BareJid>) -> Box<str> {
         match peer.filter(|_| self.is_legacy()) {
             Some(peer) => {
@@ -184,7 +181,7 @@ impl Keys {
         }
     }
 
-    /// Whether the room log has rows from the old Warren release that was built from commit 83d0614.
+    /// Whether the room log has rows with short ids.
     pub(crate) fn is_legacy(&self) -> bool {
         self.legacy_head > Seq(0)
     }

@@ -42,8 +42,7 @@ impl NewRoom {
     }
 }
 
-/// Decodes the configuration from a room's stored record. Returns `None` if it is unreadable, for example because a
-/// later release wrote it.
+/// Decodes the configuration from a room's stored record. Returns `None` if it is unreadable.
 pub fn stored_config(row: &[u8]) -> Option<RoomConfig> {
     ciborium::from_reader(row).ok()
 }

@@ -85,8 +85,8 @@ pub(crate) fn find_all(view: RoomView<'_>, author: &Jid, content: &Content, othe
     Some(all)
 }
 
-/// The mentions of a logged message. An entry that was imported, recovered or written by an earlier release has no
-/// decision, so the room's current state applies to it.
+/// The mentions of a logged message. An entry that was stored without a decision, such as an imported one, is
+/// matched against the room's current state.
 pub(crate) fn of<'a>(view: RoomView<'_>, row: &LogRow, message: &'a Message) -> Cow<'a, [Mention]> {
     if message.retracted.is_some() || row.kind != LogKind::Message || row.nick.is_empty() {
         return Cow::default();
@@ -161,7 +161,7 @@ fn find(view: RoomView<'_>, source: Source<'_>, content: &Content) -> Vec<Mentio
     }
     let needs_marker = needs_marker(view, source.author);
     if needs_marker {
-        // A peer of an earlier release also decides on plain names.
+        // A peer's decision does not exempt a plain name from that rule.
         mentions.retain(|mention| text::marked_name(&body, mention).is_some());
     }
     let indexes = [view.occupants.names(), view.affiliations.mentions().names()];

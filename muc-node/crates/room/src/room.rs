@@ -134,7 +134,6 @@ impl Room {
         for Undelivered { remote, from, .. } in rows.undelivered {
             room.outbox.push(Effect::Out(Output::Undelivered { remote, from }));
         }
-        room.info.complete_deletion(&room.log, &mut room.outbox);
         room.federation().resume();
         room.federation().sharing().maintain_sharing();
         retract::resume(&mut room, &rows.records, &messages);

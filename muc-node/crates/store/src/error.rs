@@ -41,7 +41,7 @@ pub enum StoreError {
     },
     /// The schema is too old for read-only access, which cannot migrate it.
     #[error(
-        "the store {path} has schema {found}, and this version of Warren reads schema {known}: use the version that wrote it, or migrate it by starting a node of this version",
+        "the store {path} has schema {found}, and this version of Warren reads schema {known}: use the version that wrote it, or take a backup and migrate the store by starting a node of this version",
         path = path.display()
     )]
     Older {

@@ -1,13 +1,11 @@
 //! The parts of schema migration that SQLite and PostgreSQL share.
 
+mod values;
+
 use std::fmt::Display;
 use std::time::Instant;
 
-use crate::sql::Shim;
-
-/// The schema version of the earlier release 83d0614, in both SQLite and PostgreSQL. It is the oldest schema that
-/// read-only commands can open without migrating it.
-pub const OLDEST_RELEASED_SCHEMA: u32 = 3;
+pub use self::values::Conversion;
 
 /// One migration step. All pending steps run in one transaction, and `meta.schema` holds the original version until the last one
 /// has finished.
@@ -15,31 +13,23 @@ pub struct Step {
     /// What the step does, for the process log.
     pub description: &'static str,
     pub sql: &'static str,
-    /// Substitutes for the tables and columns that this step adds. They let read-only commands query a store that has
-    /// not had this step yet.
-    pub shims: &'static [Shim],
+    /// Whether a [`Conversion`] follows the SQL.
+    pub converts_values: bool,
     /// The [protocol number](warren_model::cluster::NODE_PROTOCOL) that this step introduces. Nodes that do not know
     /// the step can no longer use the store.
     pub protocol: Option<u32>,
 }
 
 impl Step {
-    /// Creates a step that only adds to the schema, so older nodes keep working. If queries read the new tables or
-    /// columns, also call [`Self::with_shims`].
+    /// Creates a step that only adds to the schema, so running nodes keep working. If read-only commands query the new
+    /// tables or columns, also add a stand-in to `sql/shim.rs`.
     pub const fn new(description: &'static str, sql: &'static str) -> Self {
-        Self { description, sql, shims: &[], protocol: None }
+        Self { description, sql, converts_values: false, protocol: None }
     }
 
     /// Creates the step that introduces a protocol number.
     pub const fn protocol(number: u32, sql: &'static str) -> Self {
-        Self { description: "raise the nodes' protocol number", sql, shims: &[], protocol: Some(number) }
-    }
-
-    /// Sets the stand-ins for the tables and columns that this step adds, so that read-only commands can query an
-    /// unmigrated store.
-    pub const fn with_shims(mut self, shims: &'static [Shim]) -> Self {
-        self.shims = shims;
-        self
+        Self { description: "raise the nodes' protocol number", sql, converts_values: false, protocol: Some(number) }
     }
 }
 
@@ -51,12 +41,6 @@ pub fn pending(steps: &'static [Step], found: u32) -> &'static [Step] {
 /// The protocol number of the nodes that serve a store at schema `found`.
 pub fn protocol(steps: &[Step], found: u32) -> u32 {
     steps.iter().take(found as usize).filter_map(|step| step.protocol).max().unwrap_or_default()
-}
-
-/// Returns the substitutes for missing tables and columns that let current queries run on a store at schema version
-/// `found`.
-pub fn shims(steps: &'static [Step], found: u32) -> Vec<Shim> {
-    pending(steps, found).iter().flat_map(|step| step.shims).copied().collect()
 }
 
 /// Reports a migration in the process log.
@@ -107,6 +91,9 @@ pub const FORGET_DEFAULTS: Step = Step::new(
         UPDATE object SET body = replace(body, '"max_bytes":33554432}', '"max_bytes":null}')
         WHERE kind <> 2 AND (body NOT LIKE '%"max_bytes":false%' OR body LIKE '%"claim":"Reservation"%')"#,
 );
+
+pub const COMPLETE_VALUES: Step =
+    Step { converts_values: true, ..Step::new("complete old configurations and records", "") };
 
 pub const STORE_SHARES: Step = Step::new(
     "add the shares of a store that fills up",

@@ -8,7 +8,7 @@ use serde_json::Value;
 use warren_test_postgres::Server;
 use warren_testkit::site::{Fleet, HUB, Site};
 
-use super::fixture::{load_dump, root};
+use super::fixture::{is_of_last_release, load_dump, root};
 use super::paired::{check_logs, texts, user};
 use super::upgraded::text;
 use crate::web::client::http;
@@ -42,11 +42,13 @@ impl AuditedFixture {
             site.store = load_dump(name, &dump, &site.path("rooms.db"));
             text(&expected["password"]).clone_into(&mut site.password);
         }
+        if is_of_last_release(name) {
+            check_logs(&fleet.sites, &expected["log"]).await.context("before the migration")?;
+        }
         Ok(Self { expected, fleet })
     }
 
     async fn run_checks(&mut self) -> Result<()> {
-        check_logs(&self.fleet.sites, &self.expected["log"]).await.context("before the migration")?;
         self.fleet.start().await;
         self.fleet.heal(HUB, SHIP);
         self.check_owed_messages().await;

@@ -1,10 +1,11 @@
 //! A default is the same for every store. An upgrade neither deletes messages nor widens access because of one.
 
+use data_encoding::HEXLOWER;
 use rusqlite::Connection;
-use warren_model::Retention;
+use warren_model::{LoadLimits, Retention};
 use warren_room::payload::{Message, Payload};
 use warren_room::{Site, stored_config, undeclared_retention};
-use warren_store::{Options, Reader, Sqlite};
+use warren_test_postgres::Server;
 
 use super::fixture::{Fixture, Restored};
 use super::network::Network;
@@ -79,12 +80,16 @@ async fn omitting_the_archive_of_the_service_deletes_nothing() {
     assert!(entries(&db) >= before, "retention deleted {} entries", before - entries(&db));
 }
 
-/// On Kubernetes, a node runs with its stored objects until the operator replaces them.
 #[tokio::test]
 async fn migration_lifts_the_default_limits_of_stored_objects_and_rooms() {
-    for fixture in Fixture::all("sqlite", |_| true) {
+    check_limits_are_lifted("sqlite").await;
+}
+
+/// On Kubernetes, a node runs with its stored objects until the operator replaces them.
+pub async fn check_limits_are_lifted(database: &str) {
+    for fixture in Fixture::all(database, |_| true) {
         let restored = fixture.restore("wonderland").await;
-        let mut store = Sqlite::open(restored.site.store_path(), Options::default()).unwrap();
+        let mut store = restored.migrate();
         let registry = warren_node::build_registry(store.objects().unwrap());
         let site = Site { retention: Some(registry.services().next().unwrap().1.retention), ..Site::default() };
         assert_eq!(site.retention, Some(Retention::default()), "{}", fixture.name);
@@ -106,6 +111,7 @@ async fn store_of_83d0614_stays_closed_until_its_manifests_state_the_former_defa
     let fixture = Fixture::named("83d0614/sqlite-basic");
     let sites = restore(&fixture).await;
     let wonderland = &sites[0];
+    drop(wonderland.migrate());
     let check = async || run(&["check", "manifests", "--store", &wonderland.url], wonderland.site.dir.path()).await;
     assert_eq!(check().await.code, 0);
 
@@ -145,17 +151,33 @@ async fn store_of_83d0614_stays_closed_until_its_manifests_state_the_former_defa
 
 #[tokio::test]
 async fn migration_finds_exactly_the_rooms_with_hidden_texts() {
-    let restored = Fixture::named("0bb0108a/sqlite").restore("wonderland").await;
-    let db = Connection::open(restored.site.store_path()).unwrap();
+    check_hidden_texts_are_found("0bb0108a/sqlite").await;
+}
+
+pub async fn check_hidden_texts_are_found(name: &str) {
+    let restored = Fixture::named(name).restore("wonderland").await;
     for (room, content) in [("tea", "<body>hidden</body>"), ("club", "")] {
         let retracted = Some(b"<retracted/>".to_vec().into());
         let message = Message { content: content.as_bytes().to_vec().into(), retracted, ..Message::default() };
-        let sql = "UPDATE log SET payload = ?1 WHERE room = (SELECT id FROM room WHERE localpart = ?2) \
-                   AND instr(payload, '<body')";
-        assert!(db.execute(sql, (Payload::Message(message).encode(), room)).unwrap() > 0);
+        let hex = HEXLOWER.encode(&Payload::Message(message).encode());
+        let messages = format!("kind <= 2 AND room = (SELECT id FROM room WHERE localpart = '{room}')");
+        if let Some(path) = restored.url.strip_prefix("sqlite:") {
+            let sql = format!("UPDATE log SET payload = x'{hex}' WHERE {messages}");
+            assert!(Connection::open(path).unwrap().execute(&sql, []).unwrap() > 0);
+        } else {
+            let sql = format!("UPDATE log SET payload = decode('{hex}', 'hex') WHERE {messages} RETURNING 'updated'");
+            let url = url::Url::parse(&restored.url).unwrap();
+            assert!(Server::shared().sql(&url.path()[1..], &sql).unwrap().contains("updated"));
+        }
     }
-    let mut store = Sqlite::open(restored.site.store_path(), Options::default()).unwrap();
-    let sql = "SELECT group_concat(localpart) FROM room, room_record WHERE id = room AND key = 'hidden-texts'";
-    assert_eq!(db.query_row(sql, [], |row| row.get(0)), Ok("tea".to_owned()));
+    let mut store = restored.migrate();
+    let mut found = Vec::new();
+    for room in store.rooms("rooms.wonderland.lit", None, 100).unwrap() {
+        let rows = store.load_room(&room.jid, LoadLimits { messages: 0, bytes: 0, keys: 0 }).unwrap().unwrap();
+        if rows.records.iter().any(|record| &*record.key == "hidden-texts") {
+            found.push(room.jid.to_string());
+        }
+    }
+    assert_eq!(found, [TEA]);
     assert!(store.occupied().unwrap().iter().any(|room| room.as_str() == TEA));
 }

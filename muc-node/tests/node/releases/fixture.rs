@@ -5,6 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use warren_store::{Options, Postgres, PostgresOptions, Reader, Sqlite};
 use warren_test_postgres::Server;
 use warren_testkit::acceptor::Acceptor;
 
@@ -36,6 +37,11 @@ pub fn directories(kind: &str, is_selected: impl Fn(&str) -> bool) -> Vec<String
     names.retain(|name| root().join(name).is_dir());
     assert!(!names.is_empty(), "no selected release has the fixture {kind}");
     names
+}
+
+/// Whether the fixture `name` is from the last release, whose stores read-only commands open without a migration.
+pub fn is_of_last_release(name: &str) -> bool {
+    name.starts_with("1f3afb71/")
 }
 
 /// Whether a release is 0ec4aad4 or a later one.
@@ -188,6 +194,14 @@ impl Restored {
     /// Starts this build with the release's manifests.
     pub fn serve(&self) -> NodeProcess {
         self.stored().path("manifests", self.site.manifests()).spawn()
+    }
+
+    /// Opens the store, which migrates it.
+    pub fn migrate(&self) -> Box<dyn Reader> {
+        match self.url.strip_prefix("sqlite:") {
+            Some(path) => Box::new(Sqlite::open(path, Options::default()).unwrap()),
+            None => Box::new(Postgres::open(&self.url, PostgresOptions::default()).unwrap()),
+        }
     }
 
     /// Runs a command on the store and requires it to succeed.

@@ -13,7 +13,7 @@ use warren_testkit::direct::files::{self, WebLogin};
 use warren_testkit::direct::read_archive;
 use warren_testkit::site::{Fleet, HUB, Site};
 
-use super::fixture::{load_dump, root};
+use super::fixture::{is_of_last_release, load_dump, root};
 use super::upgraded::text;
 use crate::accounts::expect_text;
 use crate::common::LONG_TIMEOUT;
@@ -61,11 +61,13 @@ impl PairedFixture {
             site.store = load_dump(name, &dump, &site.path("rooms.db"));
             text(&expected["password"]).clone_into(&mut site.password);
         }
+        if is_of_last_release(name) {
+            check_logs(&fleet.sites, &expected["log"]).await.context("before the migration")?;
+        }
         Ok(Self { expected, fleet })
     }
 
     async fn run_checks(&mut self) -> Result<()> {
-        check_logs(&self.fleet.sites, &self.expected["log"]).await.context("before the migration")?;
         self.check_index()?;
         self.fleet.start().await;
         self.check_users().await?;

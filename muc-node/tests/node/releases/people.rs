@@ -14,7 +14,7 @@ use warren_testkit::push::PushService;
 use warren_testkit::site::{Fleet, HUB, Site};
 use warren_xmpp::ns;
 
-use super::fixture::{load_dump, root};
+use super::fixture::{is_of_last_release, load_dump, root};
 use super::network::descendant;
 use super::paired::{check_logs, copy_to_postgres, object, texts, user};
 use super::upgraded::text;
@@ -67,12 +67,14 @@ impl PeopleFixture {
             site.env.push(("NO_PROXY", "*".into()));
             text(&expected["password"]).clone_into(&mut site.password);
         }
+        if is_of_last_release(name) {
+            check_logs(&fleet.sites, &expected["log"]).await.context("before the migration")?;
+        }
         Ok(Self { name: name.to_owned(), expected, fleet, ntfy })
     }
 
     /// Checks what the sites have stored, first without a link and then with it.
     pub async fn check(mut self) -> Result<()> {
-        check_logs(&self.fleet.sites, &self.expected["log"]).await.context("before the migration")?;
         self.fleet.start().await;
         self.check_responses().await?;
         self.check_recovery_record().await?;

@@ -1,6 +1,10 @@
 //! The checks of released stores on PostgreSQL.
 
+use warren_store::{Postgres, PostgresOptions, Reader, copy_store};
+use warren_test_postgres::Server;
+
 use super::audited::AuditedFixture;
+use super::defaults::{check_hidden_texts_are_found, check_limits_are_lifted};
 use super::equal::EqualFixture;
 use super::fixture::{Fixture, directories, is_since_0ec4aad4};
 use super::paired::PairedFixture;
@@ -70,4 +74,25 @@ async fn copy_store_keeps_the_data_and_the_transfers_of_released_stores() -> any
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn copy_store_keeps_the_people_notifications_and_revocations_of_released_stores() -> anyhow::Result<()> {
     Box::pin(PeopleFixture::restore("0ec4aad4/people-sqlite").await?.check_copy()).await
+}
+
+#[tokio::test]
+async fn copy_store_migrates_the_objects_of_every_release() {
+    for fixture in Fixture::all("sqlite", |_| true) {
+        let restored = fixture.restore("wonderland").await;
+        let target = Server::shared().database_url().unwrap();
+        copy_store(&restored.site.store_path(), &target).unwrap();
+        let copied = Postgres::open(&target, PostgresOptions::default()).unwrap().objects().unwrap();
+        assert_eq!(copied, restored.migrate().objects().unwrap(), "{}", fixture.name);
+    }
+}
+
+#[tokio::test]
+async fn migration_lifts_the_default_limits_on_postgres() {
+    check_limits_are_lifted("postgres").await;
+}
+
+#[tokio::test]
+async fn migration_finds_exactly_the_rooms_with_hidden_texts_on_postgres() {
+    check_hidden_texts_are_found("0bb0108a/postgres").await;
 }

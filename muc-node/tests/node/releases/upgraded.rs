@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use warren_testkit::peers::xml::{body_of, notice_type};
 
 use super::clients::Clients;
-use super::fixture::{Fixture, Restored};
+use super::fixture::{Fixture, Restored, is_of_last_release};
 use super::network::{Network, body, descendant, owner_of, site_of};
-use crate::common::{NodeProcess, retry};
+use crate::common::{NodeProcess, retry, run};
 
 pub const TEA: &str = "tea@rooms.wonderland.lit";
 pub const ELSINORE: &str = "elsinore@talk.denmark.lit";
@@ -32,7 +32,11 @@ pub async fn check_all(fixtures: Vec<Fixture>) {
 /// Upgrades both sites and checks that their data, ids and access rules are preserved.
 async fn check(fixture: Fixture) {
     let sites = restore(&fixture).await;
-    check_read_only_commands(&fixture, &sites).await;
+    if is_of_last_release(&fixture.name) {
+        check_read_only_commands(&fixture, &sites).await;
+    } else {
+        check_read_only_commands_are_refused(&fixture, &sites[0]).await;
+    }
     let mut upgraded = Upgraded::start(fixture, sites).await;
     for node in &upgraded.nodes {
         node.wait_for_log("the store is open").await;
@@ -41,7 +45,7 @@ async fn check(fixture: Fixture) {
     upgraded.check_room_state_is_unchanged().await;
     upgraded.check_access().await;
     upgraded.check_undelivered_messages().await;
-    check_logs_are_intact(&upgraded.fixture, &upgraded.sites).await;
+    check_read_only_commands(&upgraded.fixture, &upgraded.sites).await;
     upgraded.check_ids_resolve().await;
     if let Some(recorded) = upgraded.fixture.expected.get("direct") {
         let clients = Clients { fixture: &upgraded.fixture.name, recorded, site: &upgraded.sites[0] };
@@ -49,7 +53,16 @@ async fn check(fixture: Fixture) {
     }
 }
 
+async fn check_read_only_commands_are_refused(fixture: &Fixture, restored: &Restored) {
+    for command in [["log", TEA], ["check", "manifests"]] {
+        let output = run(&[&command[..], &["--store", &restored.url]].concat(), restored.site.dir.path()).await;
+        let has_remedy = output.err.contains("take a backup and migrate the store");
+        assert!(output.code != 0 && has_remedy, "{}: {command:?}: {}", fixture.name, output.err);
+    }
+}
+
 async fn check_read_only_commands(fixture: &Fixture, sites: &[Restored; 2]) {
+    sites[0].command(&["check", "manifests"]).await;
     check_logs_are_intact(fixture, sites).await;
     let rooms = sites[0].command(&["rooms"]).await.out;
     let export = sites[0].command(&["export", "alice@wonderland.lit"]).await.out;
@@ -150,11 +163,8 @@ impl Upgraded {
 
     fn check_migration_log(&self) {
         let (name, log) = (&self.fixture.name, self.nodes[0].log());
-        // The node must log a migration for stores from these two releases. That also proves that the read-only
-        // commands, which ran before the node started, did not migrate the store.
-        if name.starts_with("83d0614/") || name.starts_with("18bf57b/") {
-            assert!(log.contains("add room records") && log.contains("migrated the store"), "{name}: {log}");
-        }
+        // This also proves that the read-only commands, which ran before the node started, did not migrate the store.
+        assert!(log.contains("complete old configurations") && log.contains("migrated the store"), "{name}: {log}");
     }
 
     async fn check_room_state_is_unchanged(&mut self) {

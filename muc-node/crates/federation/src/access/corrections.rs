@@ -69,9 +69,4 @@ impl Access {
             self.has_changed = true;
         }
     }
-
-    /// Whether [`Self::keep_local`] was called. Release 0.3.0 made copies without recording that.
-    pub fn knows_local_entries(&self) -> bool {
-        self.local_through.is_some()
-    }
 }

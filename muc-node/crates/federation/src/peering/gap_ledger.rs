@@ -32,13 +32,10 @@ pub struct Gaps {
     /// The store has kept no record of the deletions up to this position, because the peer seemed not to need them.
     #[serde(default)]
     untracked_through: Seq,
-    #[serde(default)]
     latest: Option<(GapDirection, UnixMs)>,
     /// The latest gap that a recovery does not close.
-    #[serde(default)]
     latest_lasting: Option<(GapDirection, UnixMs)>,
     /// Downstream side: the position after which the peer's acknowledgements began.
-    #[serde(default)]
     acked_since: Option<Seq>,
 }
 

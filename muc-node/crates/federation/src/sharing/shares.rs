@@ -42,18 +42,14 @@ pub struct Source {
     /// Distinguishes the source from a later room at its address. `None` until an offer is complete.
     pub session: Option<String>,
     /// The session of the original room, if the source is itself a copy.
-    #[serde(default)]
     pub origin: Option<String>,
     /// The id of the last complete offer or withdrawal.
     pub offer: Option<String>,
     pub is_withdrawn: bool,
     /// Set while the copy is withdrawn.
-    #[serde(default)]
     pub local_access: Option<LocalAccess>,
-    #[serde(default)]
     pub detachment: Option<Detachment>,
     /// The log position that the source had confirmed when the last peering with it was deleted.
-    #[serde(default)]
     pub confirmed_through: Option<Seq>,
     /// The serial number of the last invitation that the copy has handled.
     pub last_invitation: u64,
@@ -62,10 +58,8 @@ pub struct Source {
     #[serde(default)]
     pub notes: Notes,
     /// The start of the versions that the current offer overrides. A later offer with that start follows the same loss.
-    #[serde(default)]
     pub overrides_after: Option<Version>,
     /// The room on a hub that this site has given up, until another hub's offer has arrived.
-    #[serde(default)]
     pub former: Option<BareJid>,
     /// The users whom remote owners have banned here, each with that owner, until the source has decided.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
@@ -105,7 +99,6 @@ pub struct Shares {
     #[serde(default)]
     pub follows_members: bool,
     /// Set in the copy on a standby hub.
-    #[serde(default)]
     pub delegation: Option<Delegation>,
     /// The version of the last restriction from the source's standby.
     #[serde(default)]

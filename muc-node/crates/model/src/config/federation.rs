@@ -30,8 +30,7 @@ pub struct FederationConfig {
     #[serde(default)]
     pub remote: BTreeMap<Box<str>, RemotePolicy>,
     /// Which site decides whether a peer's users are members and have voice. If unset, this room's affiliation lists
-    /// decide. The exception is a room that was already in use under an earlier Warren release (commit 83d0614): there
-    /// the peer decides, for compatibility.
+    /// decide.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub remote_members: Option<RemoteMembers>,
 }

@@ -8,7 +8,6 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use super::{FederationConfig, Redacted, RoomClients, Uplink, UrgentPolicy};
-use crate::defaults::legacy;
 use crate::tenancy::{AddressClaim, Usage};
 use crate::{Role, UnixMs, Unset};
 
@@ -140,7 +139,7 @@ pub struct RoomConfig {
     #[serde(default)]
     pub retention: Retention,
     /// Archive queries (XEP-0313) are refused.
-    #[serde(default = "legacy::archive_disabled")]
+    #[serde(default)]
     pub archive_disabled: bool,
     /// The fields that the room's manifest omitted.
     #[serde(default)]
@@ -241,11 +240,6 @@ impl RoomConfig {
         }
         config.owners.user_created.get_or_insert_default().retained = true;
         config
-    }
-
-    /// Whether a release before 0.6.0 has stored this declaration without `remoteMembers`.
-    pub fn predates_remote_members(&self) -> bool {
-        !self.unset.remote_members && self.federation.as_ref().is_none_or(|it| it.remote_members.is_none())
     }
 
     /// The upstream rooms that this room joins, if any.
@@ -398,8 +392,7 @@ pub struct UserCreated {
     /// The user who created the room by joining it. `None` if the room came from a `FederatedRoom` that has since been
     /// deleted.
     pub by: Option<BareJid>,
-    /// Nobody has configured the room, so it ends with its last occupant unless it has a message. Releases before 0.6.0
-    /// stored their default for new rooms under this name.
+    /// Nobody has configured the room, so it ends with its last occupant unless it has a message.
     #[serde(rename = "temporary")]
     pub provisional: bool,
     /// An owner has chosen that the room is destroyed, with its messages, when the last occupant leaves.
@@ -422,7 +415,7 @@ pub struct UserCreated {
     /// The room is a detached copy. This mirrors the room's own record, for the list of rooms.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub detached: bool,
-    /// The room has outlived its `FederatedRoom`. Releases before 0.5.0 do not record that.
+    /// The room has outlived its `FederatedRoom`.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub retained: bool,
 }

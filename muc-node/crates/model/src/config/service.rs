@@ -8,7 +8,6 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use super::{ClientsConfig, EqualSites, FilesConfig, Redacted, Retention};
-use crate::defaults::legacy;
 use crate::tenancy::Tenants;
 use crate::{IpNetwork, RecoveryRequest, SavedIdentity, ServiceLimits, UnixMs, Unset};
 
@@ -33,13 +32,13 @@ pub struct ServiceConfig {
     #[serde(default)]
     pub limits: ServiceLimits,
     /// The users who may create a room by joining it.
-    #[serde(default = "legacy::room_creation")]
+    #[serde(default)]
     pub room_creation: RoomCreation,
     /// Retention limits of user-created rooms.
     #[serde(default)]
     pub retention: Retention,
     /// User-created rooms refuse archive queries.
-    #[serde(default = "legacy::archive_disabled")]
+    #[serde(default)]
     pub archive_disabled: bool,
     /// The fields that the service's manifest omitted.
     #[serde(default)]

@@ -2,7 +2,7 @@
 //! its `FederatedRoom`, is its *declaration*.
 //!
 //! [`RoomConfig::unstated_changes`] finds such changes, so that the node can refuse the declaration before storing it.
-//! That check can miss a change: an earlier release may have stored the declaration, or an owner may have reconfigured
+//! That check can miss a change, because an owner may have reconfigured
 //! the room during the check. [`RoomConfig::with_declaration`] therefore also keeps the room's restrictions when it
 //! applies a declaration.
 //!
@@ -12,8 +12,8 @@
 use std::fmt;
 
 use crate::{
-    Affiliation, History, OwnersConfig, PeerConfig, RemoteModeration, Retention, Role, RoomConfig, RoomCreation,
-    ServiceConfig, Unset,
+    Affiliation, OwnersConfig, PeerConfig, RemoteModeration, Retention, Role, RoomConfig, RoomCreation, ServiceConfig,
+    Unset,
 };
 
 /// A harmful change that a manifest would cause only because it omits a field.
@@ -232,16 +232,12 @@ impl RoomConfig {
     pub fn with_declaration(&self, declared: &Self) -> Self {
         let owners = OwnersConfig { user_created: None, all_sites: false, bookmark: None, ..self.owners.clone() };
         let mut next = Self { owners, ..declared.clone() };
-        // A room that an earlier release declared may not have applied that release's last declaration, so its settings
-        // can be outdated. The node has compared `declared` with that declaration before storing it.
+        // Neither a manifest nor an owner has chosen the current settings.
         if !self.unset.recorded && self.owners.user_created.is_none() {
             return next;
         }
         for guard in self.triggered(declared) {
             (guard.keep)(self, &mut next);
-            // The same declaration is applied again when the room is next loaded. Record which fields it omitted, so
-            // that the restriction is kept then as well.
-            next.unset = declared.unset_or_inferred();
         }
         next
     }
@@ -252,33 +248,7 @@ impl RoomConfig {
     }
 
     fn triggered<'a>(&'a self, declared: &'a Self) -> impl Iterator<Item = &'static Safeguard> + 'a {
-        // Earlier releases did not record which fields a manifest omitted, and administrators deleted a field on
-        // purpose to restore its default. So no safeguard applies if both the current and the new configuration come
-        // from a `FederatedRoom` that such a release stored.
-        let exempt = !declared.unset.recorded && !self.unset.recorded && self.owners.user_created.is_none();
-        let unset = declared.unset_or_inferred();
-        SAFEGUARDS.iter().filter(move |guard| !exempt && (guard.is_unset)(&unset) && (guard.applies)(self, declared))
-    }
-
-    /// Returns the fields that the manifest omitted. Earlier releases did not record this. If such a release stored the
-    /// configuration, every field that has its default value counts as omitted.
-    fn unset_or_inferred(&self) -> Unset {
-        if self.unset.recorded {
-            return self.unset;
-        }
-        Unset {
-            recorded: true,
-            members_only: !self.members_only,
-            password: self.password.is_none(),
-            moderated: !self.moderated,
-            max_occupants: self.max_occupants.is_none(),
-            history_max_messages: self.history.max_messages == History::default().max_messages,
-            history_max_age: self.history.max_age == self.retention.max_age,
-            affiliations: self.affiliations.is_empty(),
-            federation: self.federation.is_none(),
-            archive_enabled: !self.archive_disabled,
-            ..self.unset
-        }
+        SAFEGUARDS.iter().filter(move |guard| (guard.is_unset)(&declared.unset) && (guard.applies)(self, declared))
     }
 }
 
@@ -287,7 +257,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::UserCreated;
+    use crate::{History, UserCreated};
 
     /// A user-created room that triggers every safeguard.
     fn private_room() -> RoomConfig {
@@ -311,7 +281,19 @@ mod tests {
 
     /// A declaration that leaves every field unset.
     fn minimal() -> RoomConfig {
-        RoomConfig { unset: RoomConfig::default().unset_or_inferred(), ..RoomConfig::default() }
+        let unset = Unset {
+            recorded: true,
+            archive_enabled: true,
+            members_only: true,
+            password: true,
+            moderated: true,
+            max_occupants: true,
+            history_max_messages: true,
+            history_max_age: true,
+            affiliations: true,
+            ..Unset::default()
+        };
+        RoomConfig { unset, ..RoomConfig::default() }
     }
 
     /// A declaration that explicitly sets every field to its default.
@@ -338,31 +320,17 @@ mod tests {
     }
 
     #[test]
-    fn declaration_from_an_earlier_release_does_not_open_an_adopted_room() {
-        let (room, legacy) = (private_room(), RoomConfig::default());
-        let adopted = room.with_declaration(&legacy);
+    fn omitted_fields_do_not_open_an_adopted_room() {
+        let room = private_room();
+        let adopted = room.with_declaration(&minimal());
         let expected = RoomConfig {
             unset: minimal().unset,
             owners: OwnersConfig { user_created: None, ..room.owners.clone() },
             ..room
         };
         assert_eq!(adopted, expected);
-        assert_eq!(adopted.with_declaration(&legacy), expected, "the next load changes nothing");
+        assert_eq!(adopted.with_declaration(&minimal()), expected, "the next load changes nothing");
         assert!(!adopted.with_declaration(&explicit()).members_only);
-    }
-
-    #[test]
-    fn earlier_release_can_still_open_a_room_that_it_declared() {
-        let declared = RoomConfig { members_only: true, ..RoomConfig::default() };
-        assert_eq!(declared.with_declaration(&RoomConfig::default()), RoomConfig::default());
-    }
-
-    #[test]
-    fn result_is_the_same_if_a_room_skips_a_declaration_of_an_earlier_release() {
-        let outdated = RoomConfig { archive_disabled: true, ..RoomConfig::default() };
-        let current = outdated.with_declaration(&RoomConfig::default());
-        assert_eq!(outdated.with_declaration(&minimal()), current.with_declaration(&minimal()));
-        assert_eq!(reported(&outdated, &minimal()), ["spec.archive.enabled"], "without that declaration");
     }
 
     #[test]

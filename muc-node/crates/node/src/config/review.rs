@@ -9,7 +9,10 @@ use std::collections::VecDeque;
 use jid::BareJid;
 use warren_control::{Change, Refusal, Registry};
 use warren_model::defaults::UnstatedChange;
-use warren_model::{Affiliation, Body, LoadLimits, Object, PeerRooms, Query, QueryResult, RoomConfig, RoomRows, Seq};
+use warren_model::{
+    Affiliation, Body, LoadLimits, Object, PeerRooms, Query, QueryResult, RecordRow, RemoteMembers, RoomConfig,
+    RoomRows, Seq,
+};
 use warren_room::{ReadId, stored_config};
 
 use super::calls::Caller;
@@ -37,7 +40,7 @@ pub struct RoomReview {
     ///
     /// - Later declarations must be compared with the updated settings.
     /// - The room's status must show whether the room still has owners that the declaration does not list.
-    /// - A tenant's room from an earlier release must record its namespace.
+    /// - A tenant's room must record its namespace.
     pub needs_loading: bool,
 }
 
@@ -80,8 +83,8 @@ impl RoomReview {
             RoomConfig { unset: config.unset, claim: config.claim, retention: config.retention, ..previous.clone() }
                 == *config
         }) {
-            // The manifest equals the stored one, so an earlier Warren version must have accepted it. Turn the refusals
-            // into warnings, because a refusal would stop the node from starting after an upgrade.
+            // The manifest equals the stored one, so it has been accepted before. Turn the refusals into warnings,
+            // because a refusal would stop the node from starting.
             review.warnings.extend(review.refused.drain(..).map(|change| kept_setting(jid.as_str(), &change)));
         }
         if config.unset.remote_members
@@ -132,11 +135,13 @@ pub(super) fn refuse_unstated(subject: &str, changes: &[UnstatedChange]) -> Opti
     Some(Refusal { reason: "UnstatedChange".to_owned(), message, field, holder: None })
 }
 
-/// Whether a federated room of release 83d0614 trusts its peers only because its stored declaration is from a release
-/// in which an omitted `remoteMembers` meant that.
+/// Whether a room may trust its peers although no manifest has said so. The migration of a room with short ids states
+/// `TrustPeer`, and `check` also reads stores that have not had it.
 fn trusts_peers_implicitly(rows: &RoomRows, declaration: &RoomConfig) -> bool {
-    let is_federated = declaration.federation.is_some() || !rows.peerings.is_empty();
-    rows.legacy_head > Seq(0) && is_federated && declaration.predates_remote_members()
+    let federation = declaration.federation.as_ref();
+    let is_federated = federation.is_some() || !rows.peerings.is_empty();
+    let is_listed = federation.and_then(|it| it.remote_members) == Some(RemoteMembers::Listed);
+    rows.legacy_head > Seq(0) && is_federated && !is_listed && !declaration.unset.remote_members
 }
 
 /// If `object` omits a setting, an existing room may keep its current value instead of taking the default. Logs a
@@ -163,8 +168,12 @@ fn shares_declared_rooms(registry: &Registry) -> bool {
 /// Builds a warning that names the bans which a command or a client has set, and which `declared` lifts.
 fn lifted_bans(rows: &RoomRows, declared: &RoomConfig) -> Option<String> {
     let bans = rows.affiliations.iter().filter(|row| row.value == Affiliation::Outcast && !row.managed);
+    let is_dismissed = |jid: &BareJid| {
+        let key = format!("{} {jid}", RecordRow::DISMISSAL);
+        !declared.affiliations_authoritative && rows.records.iter().any(|record| *record.key == key)
+    };
     let is_lifted = |jid: &&BareJid| match declared.affiliations.get(*jid) {
-        Some(listed) => *listed != Affiliation::Outcast,
+        Some(listed) => *listed != Affiliation::Outcast && !is_dismissed(jid),
         None => declared.affiliations_authoritative,
     };
     let lifted: Vec<_> = bans.map(|row| &row.jid).filter(is_lifted).map(|jid| jid.as_str()).collect();

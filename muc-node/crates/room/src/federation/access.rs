@@ -153,7 +153,7 @@ impl Sender<'_> {
         let role_of = |site: &str| roles.iter().find(|(it, _)| **it == *site).map_or(Role::Visitor, |(_, role)| *role);
 
         if self.federation.lineage.take_unrecorded_exclusions() {
-            // Release 0.4.0 ended no period when a site lost its last member. The site's last acknowledgement shows when.
+            // A site's last acknowledgement shows when it has lost its last member.
             for site in &excluded {
                 let peering = self.federation.peerings().find(|(peer, _)| *peer.domain().as_str() == **site);
                 let acked = peering.map(|(_, peering)| peering.row().tx_acked).unwrap_or_default();

@@ -93,8 +93,6 @@ pub struct CopyState {
     /// The position up to which the local member's messages have been sent in a new conversation instead.
     resent_through: Seq,
     has_resent: bool,
-    /// False if release 0.2.0 has written the record.
-    has_ends: bool,
     /// Since when this copy has replaced a lost one. It connects only after the account has proved to be its member.
     returned_at: Option<UnixMs>,
     /// Whether a recovery of this site has asked for the returning copy.
@@ -175,7 +173,7 @@ pub(super) struct ConversationState {
 
 impl ConversationState {
     pub(super) fn restore(rows: &[RecordRow]) -> Option<Box<Self>> {
-        let state = CopyState::restore(rows).next()?.1.with_ends();
+        let state = CopyState::restore(rows).next()?.1;
         Some(Box::new(Self { stored: state.clone(), state, ..Self::default() }))
     }
 
@@ -253,7 +251,7 @@ impl Conversation<'_> {
             room,
             ..Side::default()
         });
-        let state = CopyState { sides, has_ended, has_ends: true, ..CopyState::default() };
+        let state = CopyState { sides, has_ended, ..CopyState::default() };
         self.room.federation.conversation = Some(Box::new(ConversationState { state, ..ConversationState::default() }));
     }
 

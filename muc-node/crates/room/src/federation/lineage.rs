@@ -19,8 +19,7 @@ enum Doubt {
     Released,
 }
 
-/// The end of the log when a release with the audit first loaded the room. Earlier releases stored no refusals, and
-/// not every period in which the room was not shared.
+/// Where the audit begins. Before that, the room has not stored its refusals, nor every time in which it was not shared.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct AuditStart {
     pub after: Seq,
@@ -44,9 +43,9 @@ pub(super) struct Lineage {
     /// When an earlier room at this address was destroyed, with a margin for clock offsets that are too small to measure.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub destroyed_at: Option<UnixMs>,
-    /// False in the record of a release before 0.5.0, whose periods ignore the room's members.
+    /// Set by a migration: the periods have not ended when a site lost its last member.
     #[serde(default)]
-    counts_members: bool,
+    ignores_members: bool,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     doubts: BTreeMap<Box<str>, Doubt>,
     /// An administrator's recovery has included this room. A copy that was deleted on purpose also forgets its periods.
@@ -56,16 +55,14 @@ pub(super) struct Lineage {
     #[serde(default)]
     hubs: BTreeMap<Box<str>, bool>,
     /// The earliest period of a hub that has since stopped being a peer.
-    #[serde(default)]
     departed: Option<Period>,
     /// The ownership epochs, oldest first, each with the last position that was logged before it. None is forgotten,
     /// because a peer can return with an id from any. Only a restart or a move of the room adds one, of about 10 bytes.
     epochs: Vec<(Epoch, Seq)>,
     /// The position of the latest cut that the room has announced.
     announced_cut: Option<Seq>,
-    /// `None` in the record of an earlier release.
     #[serde(default)]
-    audit_start: Option<AuditStart>,
+    pub audit_start: AuditStart,
     #[serde(skip)]
     has_changed: bool,
     #[serde(skip)]
@@ -97,11 +94,6 @@ impl Lineage {
         self.access.update(shared, present, role_of);
         let shares = info.shares();
         self.access.update_source(!shares.is_copy() || shares.source().is_some(), present.head);
-        if !self.access.knows_local_entries() && shares.is_copy() && info.config().owners.all_sites {
-            // Release 0.3.0 has moved this room to the hub.
-            let starts = self.access.periods().map(|(_, period)| period).chain(self.departed).map(|period| period.head);
-            self.access.keep_local(starts.fold(shares.confirmed_through().unwrap_or_default(), Seq::min));
-        }
     }
 
     /// Called when the room is created at the address of a destroyed one.
@@ -123,7 +115,7 @@ impl Lineage {
 
     /// Returns true once for a record whose periods ignore the room's members.
     pub(super) fn take_unrecorded_exclusions(&mut self) -> bool {
-        !std::mem::replace(&mut self.counts_members, true)
+        std::mem::take(&mut self.ignores_members)
     }
 
     /// See [`Access::confirm`].
@@ -204,29 +196,8 @@ impl Lineage {
 
     pub(super) fn save_changes(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
         if std::mem::take(&mut self.has_changed) | self.access.take_changed() {
-            self.audit_start.get_or_insert_default();
             self.save(info.jid(), outbox);
         }
-    }
-
-    /// Sets [`AuditStart`] after a load, if an earlier release has federated the room.
-    pub(super) fn adopt_unaudited_past(&mut self, has_peers: bool, log: &RoomLog, now: UnixMs) {
-        if self.audit_start.is_none() && (has_peers || !self.epochs.is_empty()) {
-            self.audit_start = Some(AuditStart { after: log.head(), time: now.max(log.last_at()) });
-            self.has_changed = true;
-        }
-    }
-
-    /// Stores the record along with the first peering. A reload would otherwise take that for an earlier release's.
-    pub(super) fn on_peering(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
-        if self.audit_start.is_none() {
-            self.has_changed = true;
-            self.save_changes(info, outbox);
-        }
-    }
-
-    pub(super) fn audit_start(&self) -> AuditStart {
-        self.audit_start.unwrap_or_default()
     }
 
     /// Decodes a sequence id. Returns `None` if it belongs to another room, or to a destroyed room of the same address.

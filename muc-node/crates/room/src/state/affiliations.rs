@@ -161,7 +161,7 @@ impl Affiliations {
             .or_else(|| self.get(&BareJid::from_parts(None, user.domain())))
     }
 
-    /// Finds a ban that an earlier release stored under a Unicode-folded form of the user's address. For example, it
+    /// Finds a ban that is stored under a Unicode-folded form of the user's address. For example, it
     /// stored a ban of `ᵃnn` as a ban of `ann`. Such a ban applies to both addresses, so that an upgrade lifts no ban.
     /// Other affiliations never match by the folded form.
     fn legacy_ban(&self, user: &BareJid) -> Option<&AffiliationRow> {

@@ -220,15 +220,6 @@ impl RoomInfo {
         Some(config)
     }
 
-    /// Completes the deletion of a FederatedRoom that a release before 0.5.0 has handled, which left the room federated.
-    pub(crate) fn complete_deletion(&mut self, log: &RoomLog, outbox: &mut Outbox) {
-        // Only a FederatedRoom gives a room a generation.
-        let was_declared = self.row.generation > 0 && self.creation().is_some_and(|creation| creation.by.is_none());
-        if was_declared && !self.has_declaration() && !self.config.is_retained() && !self.shares.is_copy() {
-            self.replace_config(self.config.retained().into(), log, outbox);
-        }
-    }
-
     /// The name of the FederatedRoom for messages to users, or its uid if the name is unknown.
     pub(crate) fn resource_name(&self) -> &str {
         self.config.resource.as_deref().unwrap_or(&self.row.object_uid)
@@ -329,12 +320,8 @@ impl RoomInfo {
 
     /// Whether the room lets each federated site decide the affiliations and roles of that site's users.
     pub(crate) fn trusts_peers(&self) -> bool {
-        match self.config.federation.as_ref().and_then(|federation| federation.remote_members) {
-            Some(members) => members == RemoteMembers::TrustPeer,
-            // Release 83d0614 always trusted other sites. Its rooms do so until a manifest states `remoteMembers`, which
-            // the node demands of their next declaration.
-            None => self.keys.is_legacy() && self.is_declared() && self.config.predates_remote_members(),
-        }
+        self.config.federation.as_ref().and_then(|federation| federation.remote_members)
+            == Some(RemoteMembers::TrustPeer)
     }
 
     /// Whether the roles and affiliations of the occupants who have joined through `peer` are those that it reports.

@@ -66,7 +66,7 @@ fn retention_follows_the_service_and_stays_while_there_is_none() {
 }
 
 #[test]
-fn room_of_an_earlier_release_follows_the_service_once_their_limits_are_equal() {
+fn room_with_its_own_limits_follows_the_service_once_their_limits_are_equal() {
     let unmark = |config: &mut RoomConfig| config.owners.user_created.as_mut().unwrap().inherits_retention = false;
     let mut harness = room(service(100, false), unmark);
     assert_eq!(limit_with(&mut harness, service(5, false)), Some(100));
@@ -81,14 +81,9 @@ fn undeclared_room_keeps_only_the_limits_that_its_own_manifest_had_set() {
     let year = Retention { max_age: Some(Duration::from_hours(365 * 24)), ..none };
     let former_init = Retention { max_bytes: Some(1 << 30), ..year };
     let declared = Unset { recorded: true, ..Unset::default() };
-    let omitted = Unset { max_messages: true, max_bytes: true, ..declared };
     for (origin, unset, stored, expected) in [
         ("an import", Unset::default(), former_default, none),
         ("an import on a site from init", Unset::default(), former_init, none),
-        ("an old manifest without limits", omitted, former_default, none),
-        ("an old manifest with maxAge", omitted, Retention { max_age: year.max_age, ..former_default }, year),
-        ("an old manifest on a site from init", declared, former_init, none),
-        ("an old manifest with limits", declared, former_default, former_default),
         ("a manifest without limits", Unset { own_retention: Some(true), ..declared }, year, none),
         ("a manifest with limits", Unset { own_retention: Some(false), ..declared }, former_init, former_init),
     ] {

@@ -54,7 +54,7 @@ pub use self::pool::MAX_NODE_CONNECTIONS;
 pub(crate) use self::pool::Workload;
 use self::schema::SchemaState;
 use self::session::{Connection, PgError, Target, with_wire};
-use crate::sql::Shim;
+use crate::sql::Schema;
 use crate::{Backend, CommitError, Incarnation, Ownership, Query, QueryResult, Reader, Resolved, StoreError, Work};
 
 /// The statement timeout of a migration, which may have to index every stored message.
@@ -100,7 +100,7 @@ pub struct Postgres {
 #[derive(Debug)]
 pub struct PostgresReader {
     connection: Connection,
-    shims: Vec<Shim>,
+    schema: Schema,
 }
 
 /// Like [`with_wire!`], but retries once on a new connection if the old one was lost before anything could be committed.
@@ -115,13 +115,13 @@ macro_rules! retry_once {
 
 impl PostgresReader {
     fn new(target: &Target) -> Self {
-        Self { connection: Connection::new(target.clone(), false), shims: Vec::new() }
+        Self { connection: Connection::new(target.clone(), false), schema: Schema::Current }
     }
 
     fn pooled(target: &Target) -> Self {
         // Only connections with equal options share a pool. A reader locks no rows, so it can use the default timeout.
         let options = PostgresOptions { idle_timeout: PostgresOptions::default().idle_timeout, ..target.options() };
-        Self { connection: Connection::pooled(target.with(options), Workload::Background), shims: Vec::new() }
+        Self { connection: Connection::pooled(target.with(options), Workload::Background), schema: Schema::Current }
     }
 
     /// Opens a store read-only and without migrating it, so nodes may be running on it. Returns `None` if the database
@@ -136,8 +136,8 @@ impl PostgresReader {
         let mut connection = Self::pooled(&target).connection;
         let found = with_wire!(connection, |wire| schema::check(wire, target.name()));
         match found.map_err(|error| unreachable(target.name(), error))? {
-            SchemaState::Ready => Ok(Some(Self { connection, shims: Vec::new() })),
-            SchemaState::Outdated(found) => Ok(Some(Self { connection, shims: schema::shims(found) })),
+            SchemaState::Ready => Ok(Some(Self { connection, schema: Schema::Current })),
+            SchemaState::Outdated(_) => Ok(Some(Self { connection, schema: Schema::LastRelease })),
             SchemaState::Empty => Ok(None),
             SchemaState::Refused(error) => Err(error),
         }
@@ -261,8 +261,8 @@ impl Backend for Postgres {
 
 impl Reader for PostgresReader {
     fn read(&mut self, query: &Query) -> Result<QueryResult, StoreError> {
-        Ok(match read::run_query(&mut self.connection, &self.shims, query) {
-            Err(PgError::Lost(_)) => read::run_query(&mut self.connection, &self.shims, query)?,
+        Ok(match read::run_query(&mut self.connection, self.schema, query) {
+            Err(PgError::Lost(_)) => read::run_query(&mut self.connection, self.schema, query)?,
             result => result?,
         })
     }

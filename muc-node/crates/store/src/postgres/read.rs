@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::columns::columns;
-use super::session::{Call, Connection, PgError, Session};
+use super::session::{Call, Connection, PgError, Session, Wire};
 use super::write::execute_all;
 use crate::search::Dialect;
-use crate::sql::{self, Columns, Database, Shim, Shimmed, Statement};
+use crate::sql::{self, Columns, Database, Schema, Shimmed, Statement};
 use crate::{Query, QueryResult};
 
 /// Begins a transaction that reads a consistent snapshot.
@@ -16,11 +16,11 @@ pub const SNAPSHOT: &str = "BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY";
 pub const DECLARED_ROOM: &str = r#"(body::json #>> '{Room,jid}') COLLATE "default""#;
 
 /// Implements [`crate::Reader::read`].
-pub fn run_query(connection: &mut Connection, shims: &[Shim], query: &Query) -> Result<QueryResult, PgError> {
+pub fn run_query(connection: &mut Connection, schema: Schema, query: &Query) -> Result<QueryResult, PgError> {
     let mut reader = QuerySession { session: connection.take()?, timeout: connection.timeout() };
     // A constraint error may leave the transaction open. Convert it to `Refused`, so that `put_back` discards the
     // connection.
-    let answer = sql::read::run_query(&mut Shimmed(&mut reader, shims), query)
+    let answer = sql::read::run_query(&mut Shimmed(&mut reader, schema), query)
         .map_err(|error| if let PgError::Constraint(why) = error { PgError::Refused(why) } else { error });
     connection.put_back(reader.session, answer)
 }
@@ -40,8 +40,13 @@ impl Database for QuerySession {
     const SEARCH: &Dialect = super::search::DIALECT;
 
     fn select(&mut self, statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, PgError> {
-        let calls: Vec<Call<'_>> = statements.into_iter().map(Call::from).collect();
-        let results = self.session.run(self.timeout, |wire| execute_all(wire, &calls))?;
-        results.into_iter().map(|rows| rows.into_iter().map(|row| columns(&row)).collect()).collect()
+        self.session.run(self.timeout, |wire| run_all(wire, statements))
     }
+}
+
+/// Runs the statements in one round trip, and returns the rows of each.
+pub async fn run_all(wire: &mut Wire, statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, PgError> {
+    let calls: Vec<Call<'_>> = statements.into_iter().map(Call::from).collect();
+    let results = execute_all(wire, &calls).await?;
+    results.into_iter().map(|rows| rows.into_iter().map(|row| columns(&row)).collect()).collect()
 }

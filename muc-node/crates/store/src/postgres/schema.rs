@@ -12,14 +12,18 @@ use warren_model::cluster::NODE_PROTOCOL;
 
 use super::columns::{columns, scalar};
 use super::predecessors::{self, Heartbeat};
+use super::read::run_all;
 use super::session::{Call, PgError, Wire};
 use super::write::{begin, end};
 use crate::StoreError;
-use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, expire_hidden_texts, legacy_rooms};
-use crate::sql::{Columns, Shim};
+use crate::migration::{self, Conversion, Progress, Step, expire_hidden_texts, legacy_rooms};
+use crate::sql::Columns;
 
 /// The version of the mapping from rooms to shards (`Shard::of`).
 pub const SHARD_SCHEME: u32 = 1;
+
+/// The schema of release 0.5.0, which read-only commands can open without migrating it.
+const LAST_RELEASE_SCHEMA: u32 = 38;
 
 /// Step `n` migrates schema `n` to schema `n + 1`. This list is append-only.
 const STEPS: &[Step] = &[
@@ -27,43 +31,30 @@ const STEPS: &[Step] = &[
     Step::new("key forwarded stanza numbers by room", ROUTED_BY_ROOM),
     Step::new("index forwarded stanza numbers by source", ROUTED_SOURCE_INDEX),
     Step::new("index the message ids of peers", FOREIGN_IDS),
-    Step::new("add reserved nicknames", RESERVED_NICK)
-        .with_shims(&[Shim::Column { table: "affiliation", expression: "CAST(NULL AS text) AS nick" }]),
+    Step::new("add reserved nicknames", RESERVED_NICK),
     Step::new("add the service's domain", SERVICE),
-    Step::new("add notification preferences", NOTIFY)
-        .with_shims(&[Shim::Column { table: "affiliation", expression: "CAST(0 AS int8) AS notify" }]),
-    Step::new("add room vCards", VCARD)
-        .with_shims(&[Shim::Column { table: "room", expression: "CAST('' AS bytea) AS vcard" }]),
+    Step::new("add notification preferences", NOTIFY),
+    Step::new("add room vCards", VCARD),
     Step::new("index declarations by room address", DECLARED_ROOM),
-    Step::new("add undelivered positions", UNDELIVERED).with_shims(&[Shim::Table {
-        table: "undelivered",
-        query: "SELECT room, peer AS remote, tx_acked AS seq FROM peering WHERE false",
-    }]),
+    Step::new("add undelivered positions", UNDELIVERED),
     Step::new("add the dialback secret", SERVICE_SECRET),
-    Step::new("add peer maintenance windows", AWAY)
-        .with_shims(&[Shim::Column { table: "peering", expression: "CAST(0 AS int8) AS away_until" }]),
+    Step::new("add peer maintenance windows", AWAY),
     Step::new("add rotating dialback secrets", DIALBACK),
     migration::RECORD_DEFAULTS,
-    Step::new("record which messages have short ids", LEGACY_ROOMS)
-        .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
+    Step::new("record which messages have short ids", LEGACY_ROOMS),
     Step::new("keep unconfirmed deliveries", LEGACY_UNDELIVERED),
-    Step::new("add tombstones of destroyed rooms", TOMBSTONES).with_shims(&[crate::sql::tombstone::SHIM]),
-    Step::new("add the last nicknames of members", LAST_NICK)
-        .with_shims(&[Shim::Column { table: "affiliation", expression: "CAST(NULL AS text) AS last_nick" }]),
-    Step::new("mark affiliations whose addresses may have been folded", LEGACY_JID)
-        .with_shims(&[Shim::Column { table: "affiliation", expression: "true AS legacy_jid" }]),
-    Step::new("add service-wide bans", SERVICE_BANS).with_shims(&[crate::sql::service_ban::SHIM]),
-    Step::new("add room records", ROOM_RECORDS).with_shims(&[Shim::Table {
-        table: "room_record",
-        query: "SELECT id AS room, domain AS key, config AS body FROM room WHERE false",
-    }]),
+    Step::new("add tombstones of destroyed rooms", TOMBSTONES),
+    Step::new("add the last nicknames of members", LAST_NICK),
+    Step::new("mark affiliations whose addresses may have been folded", LEGACY_JID),
+    Step::new("add service-wide bans", SERVICE_BANS),
+    Step::new("add room records", ROOM_RECORDS),
     Step::new("add accounts", super::accounts::TABLES),
-    Step::new("record the messages that peers have missed", PEER_GAPS).with_shims(&[crate::sql::backlog::SHIM]),
+    Step::new("record the messages that peers have missed", PEER_GAPS),
     Step::new("record the rejections by the login provider", ACCOUNT_REJECTIONS),
     Step::new("tie guest links and waiting messages to rooms", super::accounts::REFERENCES),
     Step::new("add the search index", super::search::TABLES),
     Step::new("add the keys of paired sites", super::accounts::PAIRING),
-    Step::new("add files", super::files::TABLES).with_shims(crate::sql::files::SHIMS),
+    Step::new("add files", super::files::TABLES),
     Step::new("record the last trusted time", crate::accounts::clock::TABLE),
     Step::new("mark the search index as outdated", super::search::OUTDATED),
     Step::new("record the time of the last backup", crate::accounts::backup::TABLE),
@@ -72,15 +63,14 @@ const STEPS: &[Step] = &[
         "keep pairings apart from their objects",
         "CREATE TABLE IF NOT EXISTS pairing_state (id int8 PRIMARY KEY, body bytea NOT NULL)",
     ),
-    Step::new("add recoveries", crate::sql::site_recovery::TABLE).with_shims(&[crate::sql::site_recovery::SHIM]),
+    Step::new("add recoveries", crate::sql::site_recovery::TABLE),
     Step::new("add the people of a fleet", PEOPLE),
     Step::new("add push subscriptions", super::accounts::SUBSCRIPTIONS),
     Step::new("count the daily traffic of links", crate::accounts::fleet::LINK_USAGE),
     Step::new("add batches of read positions, and the nodes' connections", BATCHES_AND_CONNECTIONS),
     Step::protocol(1, PROTOCOL_1),
     migration::FORGET_DEFAULTS,
-    Step::new("add the protocol numbers of peers", crate::sql::peer_protocol::TABLE)
-        .with_shims(&[crate::sql::peer_protocol::SHIM]),
+    Step::new("add the protocol numbers of peers", crate::sql::peer_protocol::TABLE),
     expire_hidden_texts!(
         r"position('\x69726574726163746564'::bytea IN payload) > 0 AND position('\x67636f6e74656e7440'::bytea IN payload) = 0",
         "''::bytea"
@@ -90,9 +80,9 @@ const STEPS: &[Step] = &[
     Step::new(
         "reserve the addresses of private rooms",
         crate::sql::tombstone::reservation!("ADD COLUMN IF NOT EXISTS", "bool"),
-    )
-    .with_shims(&[crate::sql::tombstone::RESERVATION_SHIM]),
+    ),
     migration::STORE_SHARES,
+    migration::COMPLETE_VALUES,
 ];
 
 fn latest_schema() -> u32 {
@@ -458,12 +448,6 @@ pub async fn prepare(wire: &mut Wire, name: &str) -> Result<SchemaState, PgError
     Ok(if meta.schema < latest_schema() { SchemaState::Outdated(meta.schema) } else { SchemaState::Ready })
 }
 
-/// Returns the substitutes for missing tables and columns that let current queries run on a store at schema version
-/// `found`.
-pub fn shims(found: u32) -> Vec<Shim> {
-    migration::shims(STEPS, found)
-}
-
 pub async fn encoding_problem(wire: &mut Wire) -> Result<Option<String>, PgError> {
     let encoding = text(&wire.call(Call::plain("SHOW server_encoding")).await?)?;
     Ok((encoding != "UTF8").then(|| format!("its encoding is {encoding} and must be UTF8")))
@@ -502,7 +486,7 @@ pub async fn check(wire: &mut Wire, name: &str) -> Result<SchemaState, PgError> 
         return Ok(not_a_store("its table meta is empty"));
     };
     let (path, found, known) = (name.into(), meta.schema, latest_schema());
-    Ok(if found < OLDEST_RELEASED_SCHEMA {
+    Ok(if found < known && found != LAST_RELEASE_SCHEMA {
         SchemaState::Refused(StoreError::Older { path, found, known })
     } else if found < known {
         SchemaState::Outdated(found)
@@ -581,6 +565,13 @@ async fn apply_steps(
     for step in migration::pending(STEPS, meta.schema) {
         progress.step(step);
         wire.script(step.sql).await?;
+        if step.converts_values {
+            let mut conversion = Conversion::start();
+            while let Some(queries) = conversion.queries() {
+                let writes = conversion.convert(run_all(wire, queries).await?)?;
+                run_all(wire, writes).await?;
+            }
+        }
         meta.schema += 1;
         if step.protocol.is_some() {
             meta.oldest = meta.schema;

@@ -4,15 +4,8 @@ use jid::BareJid;
 use warren_model::backlog::{DeletedBacklog, Owed};
 use warren_model::{RoomId, Seq};
 
-use super::{Columns, Corrupt, Field, Shim, Statement};
+use super::{Columns, Corrupt, Field, Statement};
 use crate::types::ROW_OVERHEAD_BYTES;
-
-/// Stands in for the columns that [`record_deletion`] writes.
-pub const SHIM: Shim = Shim::Column {
-    table: "peering",
-    expression: "CAST(0 AS int8) AS gap_messages, CAST(0 AS int8) AS gap_first_seq, CAST(0 AS int8) AS gap_last_seq, \
-                 CAST(0 AS int8) AS gap_first_at, CAST(0 AS int8) AS gap_last_at",
-};
 
 pub fn owed(room: RoomId, peer: &BareJid, after: Seq, through: Seq) -> Statement<'_> {
     Statement::new(

@@ -7,28 +7,7 @@ use warren_model::files::{FileId, Manifest};
 
 pub use self::read::{decode, statements};
 pub use self::write::{LOCK_USAGE, USED_BYTES, change};
-use super::{Field, Shim, Value};
-
-pub const SHIMS: &[Shim] = &[
-    Shim::Table {
-        table: "file",
-        query: "SELECT domain AS id, domain AS owner, domain AS source, id AS room, id AS seq, id AS state, \
-                false AS ended, id AS expires_at, domain AS manifest FROM room WHERE false",
-    },
-    Shim::Table {
-        table: "file_variant",
-        query: "SELECT domain AS file, id AS variant, id AS size, id AS received, config AS checkpoint \
-                FROM room WHERE false",
-    },
-    Shim::Table {
-        table: "file_chunk",
-        query: "SELECT domain AS file, id AS variant, id AS start, config AS data FROM room WHERE false",
-    },
-    Shim::Table {
-        table: "file_usage",
-        query: "SELECT domain AS owner, id AS bytes, id AS files FROM room WHERE false",
-    },
-];
+use super::{Field, Value};
 
 impl Field for FileId {
     const TYPE: &str = "text";

@@ -18,7 +18,7 @@ pub mod write;
 
 use std::borrow::Cow;
 
-pub use shim::{Shim, Shimmed};
+pub use shim::{Schema, Shimmed};
 pub use value::{Columns, Corrupt, Field, Value, int};
 
 use crate::search::Dialect;

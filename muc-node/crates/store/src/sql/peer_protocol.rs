@@ -1,12 +1,9 @@
 //! SQL for the last known protocol number of each Warren peer.
 
-use super::{Columns, Corrupt, Shim, Statement};
+use super::{Columns, Corrupt, Statement};
 
 /// The migration step, for both databases.
 pub const TABLE: &str = "CREATE TABLE IF NOT EXISTS peer_protocol (domain text PRIMARY KEY, number int8 NOT NULL)";
-
-pub const SHIM: Shim =
-    Shim::Table { table: "peer_protocol", query: "SELECT domain, CAST(0 AS int8) AS number FROM room WHERE false" };
 
 pub fn select() -> Statement<'static> {
     Statement::new("SELECT domain, number FROM peer_protocol", [])

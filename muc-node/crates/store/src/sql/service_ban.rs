@@ -3,11 +3,7 @@
 use jid::BareJid;
 use warren_model::Ban;
 
-use super::{Columns, Corrupt, Field, Shim, Statement};
-
-/// An empty substitute for the `service_ban` table, for reading a store whose older schema lacks it.
-pub const SHIM: Shim =
-    Shim::Table { table: "service_ban", query: "SELECT domain AS jid, domain AS reason FROM room WHERE false" };
+use super::{Columns, Corrupt, Field, Statement};
 
 pub fn write(ban: &Ban) -> Statement<'_> {
     Statement::new(

@@ -1,47 +1,26 @@
-//! Reads a store with an older schema without changing it.
+//! Reads a store of the last release without migrating it, so that `check --store` can run before an upgrade.
 //!
-//! Queries are written for the current schema. A shim replaces a table name in a query with a subquery, which returns
-//! the rows that the table would hold after migration. Temporary views would do the same, but a PostgreSQL standby or a
-//! read-only role cannot create them.
+//! A subquery stands in for each table that has changed since. Temporary views would do the same, but a PostgreSQL
+//! standby or a read-only role cannot create them.
 
 use super::{Columns, Database, Statement};
 use crate::search::Dialect;
 
-/// Stands in for a table or column that the store lacks.
-#[derive(Clone, Copy, Debug)]
-pub enum Shim {
-    /// A missing column, as an expression with an alias.
-    Column { table: &'static str, expression: &'static str },
-    /// A missing table, as a query.
-    Table { table: &'static str, query: &'static str },
+/// Each table, with the rows that it would have after the migration. Queries name it as `FROM table`, without an alias.
+const SHIMS: [(&str, &str); 2] = [
+    ("peer_protocol", "SELECT domain, CAST(0 AS int8) AS number FROM room WHERE false"),
+    ("tombstone", "SELECT *, true AS is_private, CAST('' AS text) AS other_owners FROM tombstone"),
+];
+
+/// The schemas that a read-only connection accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Schema {
+    Current,
+    LastRelease,
 }
 
-impl Shim {
-    /// Rewrites `sql` to read from the substitute instead of the table. This only works if the query names the table as
-    /// `FROM table`, without an alias.
-    fn apply(self, sql: &str) -> String {
-        let (table, query) = match self {
-            Self::Column { table, expression } => (table, format!("SELECT *, {expression} FROM {table}")),
-            Self::Table { table, query } => (table, query.to_owned()),
-        };
-        let clause = format!("FROM {table}");
-        let mut parts = sql.split(&clause);
-        let mut rewritten = parts.next().unwrap_or_default().to_owned();
-        for rest in parts {
-            if rest.starts_with(|next: char| next.is_ascii_alphanumeric() || next == '_') {
-                rewritten.push_str(&clause);
-            } else {
-                rewritten.extend(["FROM (", &query, ") AS ", table]);
-            }
-            rewritten.push_str(rest);
-        }
-        rewritten
-    }
-}
-
-/// A connection that rewrites each statement with the given [`Shim`]s before running it. The shims must be in migration
-/// order.
-pub struct Shimmed<'a, D>(pub &'a mut D, pub &'a [Shim]);
+/// A connection that adapts each statement to the store's schema.
+pub struct Shimmed<'a, D>(pub &'a mut D, pub Schema);
 
 impl<D: Database> Database for Shimmed<'_, D> {
     type Error = D::Error;
@@ -52,27 +31,13 @@ impl<D: Database> Database for Shimmed<'_, D> {
     const SEARCH: &'static Dialect = D::SEARCH;
 
     fn select(&mut self, mut statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, D::Error> {
-        // Apply the newest shim first. Its subquery may refer to another missing table or column, which an older shim
-        // then replaces.
-        for shim in self.1.iter().rev() {
-            for statement in &mut statements {
-                statement.sql = shim.apply(&statement.sql).into();
+        if self.1 == Schema::LastRelease {
+            for Statement { sql, .. } in &mut statements {
+                for (table, query) in SHIMS {
+                    *sql = sql.replace(&format!("FROM {table}"), &format!("FROM ({query}) AS {table}")).into();
+                }
             }
         }
         self.0.select(statements)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shim_replaces_only_the_named_table() {
-        let shim = Shim::Column { table: "room", expression: "0 AS added" };
-        assert_eq!(
-            shim.apply("SELECT (SELECT 1 FROM room_other), added FROM room"),
-            "SELECT (SELECT 1 FROM room_other), added FROM (SELECT *, 0 AS added FROM room) AS room"
-        );
     }
 }

@@ -2,13 +2,11 @@
 
 use warren_model::recovery::RecoveryRecord;
 
-use super::{Columns, Corrupt, Shim, Statement, Value};
+use super::{Columns, Corrupt, Statement, Value};
 
 /// The migration step, for both databases.
 pub const TABLE: &str =
     "CREATE TABLE IF NOT EXISTS recovery (id text PRIMARY KEY, stage int8 NOT NULL, body text NOT NULL)";
-
-pub const SHIM: Shim = Shim::Table { table: "recovery", query: "SELECT domain AS body FROM room WHERE false" };
 
 pub fn write(record: &RecoveryRecord) -> Statement<'_> {
     // Serialising plain data with string keys cannot fail.

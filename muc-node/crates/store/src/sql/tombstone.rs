@@ -4,17 +4,7 @@ use jid::BareJid;
 use warren_model::Shard;
 use warren_model::rows::Tombstone;
 
-use super::{Columns, Corrupt, Field, Shim, Statement, Value};
-
-/// An empty substitute for the `tombstone` table, for reading a store whose older schema lacks it.
-pub const SHIM: Shim = Shim::Table {
-    table: "tombstone",
-    query: "SELECT domain AS jid, id AS destroyed_at, domain AS alternate, id AS owner_hash FROM room WHERE false",
-};
-
-/// Stands in for the columns of the reservation.
-pub const RESERVATION_SHIM: Shim =
-    Shim::Column { table: "tombstone", expression: "true AS is_private, CAST('' AS text) AS other_owners" };
+use super::{Columns, Corrupt, Field, Statement, Value};
 
 /// Expands to the migration step. An earlier release has not recorded whether a room was private, so all count as private.
 /// The bookmarks of an address that has a room again are that room's.

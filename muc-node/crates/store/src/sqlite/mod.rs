@@ -24,7 +24,7 @@ use warren_model::{Batch, Lane, Path, UnixMs};
 pub(crate) use self::accounts::SqliteAccounts;
 use self::lock::{Lock, create_private};
 use self::write::{SqlError, describe};
-use crate::sql::Shim;
+use crate::sql::Schema;
 use crate::{Backend, CommitError, Incarnation, Ownership, Query, QueryResult, Reader, Resolved, StoreError, Work};
 
 /// The numeric value of `PRAGMA synchronous = FULL`.
@@ -100,7 +100,7 @@ impl Connector {
         conn.pragma_update(None, "query_only", true)?;
         // SQLite would otherwise prepare a cached statement again whenever a parameter might change its plan.
         conn.set_db_config(DbConfig::SQLITE_DBCONFIG_ENABLE_QPSG, true)?;
-        Ok(SqliteReader { conn, shims: Vec::new(), _connector: Some(self.clone()) })
+        Ok(SqliteReader { conn, schema: Schema::Current, _connector: Some(self.clone()) })
     }
 }
 
@@ -132,7 +132,7 @@ pub struct Sqlite {
 #[derive(Debug)]
 pub struct SqliteReader {
     conn: Connection,
-    shims: Vec<Shim>,
+    schema: Schema,
     _connector: Option<Connector>,
 }
 
@@ -148,8 +148,8 @@ impl SqliteReader {
         let conn = Connection::open_with_flags(path, flags)
             .map_err(|e| StoreError::Unreadable { path: path.to_owned(), why: e.to_string() })?;
         avoid_temporary_files(&conn)?;
-        let shims = schema::check(&conn, path)?;
-        Ok(Self { conn, shims, _connector: None })
+        let schema = schema::check(&conn, path)?;
+        Ok(Self { conn, schema, _connector: None })
     }
 
     /// Copies the store into `destination`, which must be an empty file. The copy is one consistent snapshot, and has
@@ -288,7 +288,7 @@ impl Backend for Sqlite {
 
 impl Reader for SqliteReader {
     fn read(&mut self, query: &Query) -> Result<QueryResult, StoreError> {
-        read::run_query(&mut self.conn, &self.shims, query)
+        read::run_query(&mut self.conn, self.schema, query)
     }
 }
 

@@ -4,12 +4,12 @@ use rusqlite::types::{ToSqlOutput, ValueRef};
 use rusqlite::{Connection, Row, ToSql, params_from_iter};
 
 use crate::search::Dialect;
-use crate::sql::{self, Columns, Database, Shim, Shimmed, Statement, Value};
+use crate::sql::{self, Columns, Database, Schema, Shimmed, Statement, Value};
 use crate::{Query, QueryResult, StoreError};
 
 /// Implements [`crate::Reader::read`].
-pub fn run_query(conn: &mut Connection, shims: &[Shim], query: &Query) -> Result<QueryResult, StoreError> {
-    let answer = sql::read::run_query(&mut Shimmed(conn, shims), query);
+pub fn run_query(conn: &mut Connection, schema: Schema, query: &Query) -> Result<QueryResult, StoreError> {
+    let answer = sql::read::run_query(&mut Shimmed(conn, schema), query);
     if !conn.is_autocommit() {
         conn.execute_batch("ROLLBACK")?;
     }
@@ -25,11 +25,16 @@ impl Database for Connection {
     const SEARCH: &Dialect = super::search::DIALECT;
 
     fn select(&mut self, statements: Vec<Statement<'_>>) -> Result<Vec<Vec<Columns>>, StoreError> {
-        let rows = |Statement { sql, params }| {
-            self.prepare_cached(&sql)?.query_map(params_from_iter(params), columns::<Columns>)?.collect()
-        };
-        Ok(statements.into_iter().map(rows).collect::<rusqlite::Result<_>>()?)
+        Ok(run_all(self, statements)?)
     }
+}
+
+/// Runs the statements, and returns the rows of each.
+pub fn run_all(conn: &Connection, statements: Vec<Statement<'_>>) -> rusqlite::Result<Vec<Vec<Columns>>> {
+    let rows = |Statement { sql, params }| {
+        conn.prepare_cached(&sql)?.query_map(params_from_iter(params), columns::<Columns>)?.collect()
+    };
+    statements.into_iter().map(rows).collect()
 }
 
 pub fn columns<C: FromIterator<Value<'static>>>(row: &Row<'_>) -> rusqlite::Result<C> {

@@ -2,11 +2,13 @@
 
 use std::path::Path;
 
+use rusqlite::types::Type;
 use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
+use super::read::run_all;
 use crate::StoreError;
-use crate::migration::{self, OLDEST_RELEASED_SCHEMA, Progress, Step, expire_hidden_texts, legacy_rooms};
-use crate::sql::Shim;
+use crate::migration::{self, Conversion, Progress, Step, expire_hidden_texts, legacy_rooms};
+use crate::sql::{Corrupt, Schema};
 
 /// The `application_id` that identifies a Warren store: "Wrrn" in ASCII.
 const APPLICATION_ID: i32 = 0x5772_726e;
@@ -14,44 +16,35 @@ const APPLICATION_ID: i32 = 0x5772_726e;
 /// The version of the mapping from rooms to shards (`Shard::of`).
 pub const SHARD_SCHEME: u32 = 1;
 
+/// The schema of release 0.5.0, which read-only commands can open without migrating it.
+const LAST_RELEASE_SCHEMA: u32 = 33;
+
 /// Step `n` migrates schema `n` to schema `n + 1`. This list is append-only.
 const STEPS: &[Step] = &[
     Step::new("create the tables", INITIAL_TABLES),
     Step::new("add forwarded stanza numbers", ROUTED),
     Step::new("key forwarded stanza numbers by room", ROUTED_BY_ROOM),
     Step::new("index the message ids of peers", FOREIGN_IDS),
-    Step::new("add reserved nicknames", RESERVED_NICK)
-        .with_shims(&[Shim::Column { table: "affiliation", expression: "NULL AS nick" }]),
-    Step::new("add notification preferences", NOTIFY)
-        .with_shims(&[Shim::Column { table: "affiliation", expression: "0 AS notify" }]),
-    Step::new("add room vCards", VCARD).with_shims(&[Shim::Column { table: "room", expression: "x'' AS vcard" }]),
+    Step::new("add reserved nicknames", RESERVED_NICK),
+    Step::new("add notification preferences", NOTIFY),
+    Step::new("add room vCards", VCARD),
     Step::new("index declarations by room address", DECLARED_ROOM),
-    Step::new("add undelivered positions", UNDELIVERED).with_shims(&[Shim::Table {
-        table: "undelivered",
-        query: "SELECT room, peer AS remote, tx_acked AS seq FROM peering WHERE false",
-    }]),
-    Step::new("add peer maintenance windows", AWAY)
-        .with_shims(&[Shim::Column { table: "peering", expression: "0 AS away_until" }]),
+    Step::new("add undelivered positions", UNDELIVERED),
+    Step::new("add peer maintenance windows", AWAY),
     migration::RECORD_DEFAULTS,
-    Step::new("record which messages have short ids", LEGACY_ROOMS)
-        .with_shims(&[Shim::Table { table: "legacy_room", query: legacy_rooms!() }]),
-    Step::new("add tombstones of destroyed rooms", TOMBSTONES).with_shims(&[crate::sql::tombstone::SHIM]),
-    Step::new("add the last nicknames of members", LAST_NICK)
-        .with_shims(&[Shim::Column { table: "affiliation", expression: "NULL AS last_nick" }]),
-    Step::new("mark affiliations whose addresses may have been folded", LEGACY_JID)
-        .with_shims(&[Shim::Column { table: "affiliation", expression: "1 AS legacy_jid" }]),
-    Step::new("add service-wide bans", SERVICE_BANS).with_shims(&[crate::sql::service_ban::SHIM]),
-    Step::new("add room records", ROOM_RECORDS).with_shims(&[Shim::Table {
-        table: "room_record",
-        query: "SELECT id AS room, domain AS key, config AS body FROM room WHERE false",
-    }]),
+    Step::new("record which messages have short ids", LEGACY_ROOMS),
+    Step::new("add tombstones of destroyed rooms", TOMBSTONES),
+    Step::new("add the last nicknames of members", LAST_NICK),
+    Step::new("mark affiliations whose addresses may have been folded", LEGACY_JID),
+    Step::new("add service-wide bans", SERVICE_BANS),
+    Step::new("add room records", ROOM_RECORDS),
     Step::new("add accounts", super::accounts::TABLES),
-    Step::new("record the messages that peers have missed", PEER_GAPS).with_shims(&[crate::sql::backlog::SHIM]),
+    Step::new("record the messages that peers have missed", PEER_GAPS),
     Step::new("record the rejections by the login provider", ACCOUNT_REJECTIONS),
     Step::new("tie guest links and waiting messages to rooms", super::accounts::REFERENCES),
     Step::new("add the search index", super::search::TABLES),
     Step::new("add the keys of paired sites", super::accounts::PAIRING),
-    Step::new("add files", super::files::TABLES).with_shims(crate::sql::files::SHIMS),
+    Step::new("add files", super::files::TABLES),
     Step::new("record the last trusted time", crate::accounts::clock::TABLE),
     Step::new("mark the search index as outdated", super::search::OUTDATED),
     Step::new("record the time of the last backup", crate::accounts::backup::TABLE),
@@ -60,24 +53,23 @@ const STEPS: &[Step] = &[
         "keep pairings apart from their objects",
         "CREATE TABLE IF NOT EXISTS pairing_state (id INTEGER PRIMARY KEY, body BLOB NOT NULL)",
     ),
-    Step::new("add recoveries", crate::sql::site_recovery::TABLE).with_shims(&[crate::sql::site_recovery::SHIM]),
+    Step::new("add recoveries", crate::sql::site_recovery::TABLE),
     Step::new("add the people of a fleet", PEOPLE),
     Step::new("add push subscriptions", super::accounts::SUBSCRIPTIONS),
     Step::new("count the daily traffic of links", crate::accounts::fleet::LINK_USAGE),
     // A node refuses any newer schema, and the lock keeps two nodes apart.
     Step::protocol(1, ""),
     migration::FORGET_DEFAULTS,
-    Step::new("add the protocol numbers of peers", crate::sql::peer_protocol::TABLE)
-        .with_shims(&[crate::sql::peer_protocol::SHIM]),
+    Step::new("add the protocol numbers of peers", crate::sql::peer_protocol::TABLE),
     expire_hidden_texts!(
         "instr(payload, x'69726574726163746564') > 0 AND instr(payload, x'67636f6e74656e7440') = 0",
         "x''"
     ),
     Step::new("reserve the names of deleted accounts", crate::accounts::reserved::TABLE),
     Step::new("index all affiliations by user", crate::accounts::memberships::INDEX),
-    Step::new("reserve the addresses of private rooms", crate::sql::tombstone::reservation!("ADD COLUMN", "INTEGER"))
-        .with_shims(&[crate::sql::tombstone::RESERVATION_SHIM]),
+    Step::new("reserve the addresses of private rooms", crate::sql::tombstone::reservation!("ADD COLUMN", "INTEGER")),
     migration::STORE_SHARES,
+    migration::COMPLETE_VALUES,
 ];
 
 /// Returns the schema version after all `STEPS`.
@@ -363,7 +355,7 @@ fn migrate(conn: &mut Connection, path: &Path, found: u32) -> rusqlite::Result<(
     let tx = conn.transaction()?;
     for (n, step) in (found..).zip(migration::pending(STEPS, found)) {
         progress.step(step);
-        tx.execute_batch(step.sql)?;
+        apply(&tx, step)?;
         if n == 0 {
             tx.execute(
                 "INSERT INTO meta (one, schema, shard_scheme, epoch, last_lane, questions) VALUES (1, 0, ?1, 0, 0, 0)",
@@ -378,6 +370,18 @@ fn migrate(conn: &mut Connection, path: &Path, found: u32) -> rusqlite::Result<(
     Ok(())
 }
 
+fn apply(conn: &Connection, step: &Step) -> rusqlite::Result<()> {
+    conn.execute_batch(step.sql)?;
+    if step.converts_values {
+        let mut conversion = Conversion::start();
+        while let Some(queries) = conversion.queries() {
+            let corrupt = |Corrupt(why)| rusqlite::Error::FromSqlConversionFailure(0, Type::Blob, why.into());
+            run_all(conn, conversion.convert(run_all(conn, queries)?).map_err(corrupt)?)?;
+        }
+    }
+    Ok(())
+}
+
 /// Applies the pending steps as part of the caller's transaction, which must be rolled back.
 pub fn migrate_temporarily(conn: &Connection, path: &Path) -> Result<(), StoreError> {
     let application_id: i32 = conn.query_row("PRAGMA application_id", [], |r| r.get(0))?;
@@ -385,21 +389,26 @@ pub fn migrate_temporarily(conn: &Connection, path: &Path) -> Result<(), StoreEr
         let why = "it is empty, or a database of another program".to_owned();
         return Err(StoreError::NotAStore { path: path.to_owned(), why });
     }
-    check(conn, path)?;
-    let found = conn.query_row("SELECT schema FROM meta", [], |r| r.get(0))?;
-    Ok(migration::pending(STEPS, found).iter().try_for_each(|step| conn.execute_batch(step.sql))?)
+    let found = known_schema(conn, path)?;
+    Ok(migration::pending(STEPS, found).iter().try_for_each(|step| apply(conn, step))?)
 }
 
-/// Checks that the store can be read without a migration. Returns the substitutes for the tables and columns that its
-/// schema lacks.
-pub fn check(conn: &Connection, path: &Path) -> Result<Vec<Shim>, StoreError> {
+/// Refuses a store of a later version.
+fn known_schema(conn: &Connection, path: &Path) -> Result<u32, StoreError> {
     let path = path.to_owned();
-    let schema = conn.query_row("SELECT schema FROM meta", [], |r| r.get(0));
-    match schema.map_err(|e| e.to_string()) {
+    match conn.query_row("SELECT schema FROM meta", [], |r| r.get(0)) {
         Ok(found) if found > latest_schema() => Err(StoreError::Newer { path, found, known: latest_schema() }),
-        Ok(found) if found < OLDEST_RELEASED_SCHEMA => Err(StoreError::Older { path, found, known: latest_schema() }),
-        Ok(found) => Ok(migration::shims(STEPS, found)),
-        Err(why) => Err(StoreError::Unreadable { path, why }),
+        Ok(found) => Ok(found),
+        Err(error) => Err(StoreError::Unreadable { path, why: error.to_string() }),
+    }
+}
+
+/// Checks that the store can be read without a migration.
+pub fn check(conn: &Connection, path: &Path) -> Result<Schema, StoreError> {
+    match known_schema(conn, path)? {
+        LAST_RELEASE_SCHEMA => Ok(Schema::LastRelease),
+        found if found == latest_schema() => Ok(Schema::Current),
+        found => Err(StoreError::Older { path: path.to_owned(), found, known: latest_schema() }),
     }
 }
 

@@ -147,7 +147,7 @@ fn sqlite_stores_uploads() {
 }
 
 mod system {
-    use warren_store::{Postgres, PostgresOptions, PostgresReader, Reader};
+    use warren_store::{Postgres, PostgresOptions};
     use warren_test_postgres::Server;
 
     use super::*;
@@ -162,12 +162,5 @@ mod system {
         let count_rows = || server.sql(&name, COUNT_ROWS).unwrap().trim().parse().unwrap();
         let accounts = AccountStore::postgres(&dsn, options).unwrap();
         suite(&mut store, &|| FileStore::postgres(&dsn, options).unwrap(), accounts, &count_rows);
-
-        server
-            .sql(&name, "DROP TABLE file, file_variant, file_chunk, file_usage; UPDATE meta SET schema = 23")
-            .unwrap();
-        let mut unmigrated = PostgresReader::open_read_only(&dsn, options).unwrap().unwrap();
-        assert_eq!(unmigrated.file_usage().unwrap(), Usage::default());
-        assert!(unmigrated.file_data(FileId([1; 20]), Variant::Original, 0, 1).unwrap().is_empty());
     }
 }

@@ -34,16 +34,6 @@ impl CopyState {
         self.returned_at.and(self.sides[self.local_side()?].end)
     }
 
-    /// Completes a record of release 0.2.0.
-    pub(super) fn with_ends(mut self) -> Self {
-        if !std::mem::replace(&mut self.has_ends, true) {
-            for side in self.sides.iter_mut().filter(|side| side.room.is_none() || side.session.is_some()) {
-                side.end = Some(UNDATED);
-            }
-        }
-        self
-    }
-
     pub(super) fn ends(&self) -> [Option<UnixMs>; 2] {
         self.sides.each_ref().map(|side| side.end)
     }
@@ -125,7 +115,7 @@ fn hosts_users(peer: &str, users: &str, site: &Site) -> bool {
 
 /// See [`crate::holding`].
 pub(in crate::federation) fn holding(rows: &RoomRows, site: &Site, asker: &str) -> Option<Holding> {
-    let mut state = CopyState::restore(&rows.records).next()?.1.with_ends();
+    let mut state = CopyState::restore(&rows.records).next()?.1;
     let members = pair(rows.affiliations.iter().filter(|row| row.value >= Affiliation::Member).map(|row| &row.jid))?;
     state.reroute(&rows.room.jid, &members, site);
     let side =

@@ -64,8 +64,6 @@ impl Federation<'_> {
     /// this room is a replica, it also recovers the messages that it had sent to its primary room and that still await
     /// confirmation.
     pub(crate) fn resume(&mut self) {
-        let has_peers = self.room.federation.has_peers();
-        self.room.federation.lineage.adopt_unaudited_past(has_peers, &self.room.log, self.room.outbox.now().wall);
         self.room.conversation().reroute_conversation();
         if self.room.federation.has_peers() {
             for logged in self.room.log.history().iter() {
@@ -141,9 +139,6 @@ impl Federation<'_> {
         self.room.joins().maintain_equal_sites();
         self.room.removal().continue_erasures();
         self.room.removal().continue_departures();
-        if self.room.federation.has_peers() {
-            self.room.federation.lineage.on_peering(&self.room.info, &mut self.room.outbox);
-        }
         self.room.repair().continue_repairs();
         self.room.sequence().forget_early_arrivals();
         self.room.files().continue_transfers();

@@ -144,7 +144,7 @@ impl Repairs {
     /// The time of the oldest message that an audit may fetch from `source`.
     pub(super) fn audited_since(&self, state: &FederationState, source: &BareJid) -> UnixMs {
         let joined = self.audits.ledger(source).and_then(|ledger| ledger.since);
-        state.lineage.audit_start().time.max(joined.unwrap_or_default())
+        state.lineage.audit_start.time.max(joined.unwrap_or_default())
     }
 
     pub(in crate::federation) fn archive_status(&self, state: &FederationState, peer: &BareJid) -> ArchiveStatus {

@@ -1,6 +1,6 @@
 //! What a room still wants from one source, and what it reports to the site's recovery.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::BareJid;
@@ -33,12 +33,10 @@ pub(super) struct Pull {
     pub report: Option<Report>,
     pub allowance: Allowance,
     /// The range that remains to be compared for an audit.
-    #[serde(default)]
     audited: Option<Range>,
     #[serde(default)]
     pub missing: Missing,
     /// The start of the last recovery that has trusted this source, if the source relays other sites' messages.
-    #[serde(default)]
     trusted_before: Option<UnixMs>,
     #[serde(skip)]
     pub session: Option<Session>,
@@ -65,21 +63,12 @@ pub(super) struct Report {
     pub uncounted: Option<(Seq, Seq)>,
     files: u64,
     lost_files: u64,
-    /// Release 0.3.0 has stored [`Pull::missing`] here.
-    #[serde(default, skip_serializing)]
-    refused: BTreeSet<Key>,
     failure: Option<String>,
 }
 
 impl Pull {
     pub(super) fn from_records(rows: &[RecordRow]) -> BTreeMap<BareJid, Self> {
-        let mut pulls: BTreeMap<_, _> = Self::restore(rows).collect();
-        for pull in pulls.values_mut() {
-            for key in pull.report.iter_mut().flat_map(|report| std::mem::take(&mut report.refused)) {
-                pull.missing.insert(key, true);
-            }
-        }
-        pulls
+        Self::restore(rows).collect()
     }
 
     pub(super) fn is_busy(&self) -> bool {

@@ -163,7 +163,7 @@ impl Repair<'_> {
                 }
                 let readable = self.readable_by(peer);
                 let is_upstream = self.policy().is_uplink_candidate(peer);
-                let start = self.room.federation.lineage.audit_start().after;
+                let start = self.room.federation.lineage.audit_start.after;
                 let is_audited = |item: &Item| item.kind == LogKind::Message && item.seq > start;
                 let messages = self.archive_index().iter().rev().filter(|(_, item)| item.kind == LogKind::Message);
                 let newest_surplus = keep.and_then(|keep| messages.map(|(point, _)| *point).nth(keep));

@@ -48,7 +48,7 @@ impl Scan {
 
 impl Repair<'_> {
     pub(super) fn new_scan(&self, after: Seq) -> Scan {
-        let after = after.max(self.room.federation.lineage.audit_start().after);
+        let after = after.max(self.room.federation.lineage.audit_start.after);
         Scan {
             after,
             through: self.room.log.head(),

@@ -26,7 +26,6 @@ pub(in crate::federation) struct Continuity {
     joined_at: Option<UnixMs>,
     hole: Option<Hole>,
     /// When the room last refused a message from upstream.
-    #[serde(default)]
     refused_at: Option<UnixMs>,
 }
 

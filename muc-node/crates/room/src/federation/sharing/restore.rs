@@ -32,7 +32,6 @@ pub(super) struct Decisions {
     /// When each entry was last changed. New bans are omitted, because no adoption lifts a ban.
     changed: BTreeMap<Key, Version>,
     /// The exclusive bounds of the versions that the offer overrides without knowing them, until the copy confirms it.
-    #[serde(default)]
     pub overridden: Option<(Version, Version)>,
     /// The first version that the room has issued since it was loaded. No restore can lie after that.
     #[serde(skip)]

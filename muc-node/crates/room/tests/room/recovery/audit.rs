@@ -240,25 +240,13 @@ fn audit_brings_back_nothing_that_retention_has_deleted() {
 }
 
 #[test]
-fn peer_without_the_audit_gets_no_check_and_its_past_is_not_audited_later() {
+fn peer_that_declines_the_audit_gets_no_check() {
     let mut fleet = Fleet::audited();
     let without_audit = |xml: String| Some(xml.replace(" audit=", " unknown="));
     fleet.sites.filters.insert((SHIP, HUB), without_audit);
     fleet.skip_in_sync(|fleet| fleet.chat(&[HUB], 6));
     fleet.pass(25 * 60);
     assert_eq!(fleet.signals_to(SHIP), 0);
-
-    // The record of release 0.3.0 lacks the start of the audit.
-    let room = &mut fleet.sites.rooms[SHIP];
-    let key = room.record_keys().into_iter().find(|key| key.starts_with("lineage ")).unwrap();
-    room.commit(vec![Row::RecordGone(key)]);
-    room.restart();
-    fleet.sites.filters.clear();
-    fleet.sites.act(SHIP, RoomHarness::complete_reads);
-    fleet.sites.wait(30);
-    fleet.pass(6);
-    assert!(fleet.signals_to(SHIP) > 0);
-    assert_eq!(fleet.archive(SHIP).len(), 4);
 }
 
 #[test]

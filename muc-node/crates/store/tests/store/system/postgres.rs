@@ -274,10 +274,10 @@ fn read_only_access_changes_nothing() {
     store.commit(lane, &[work(1, vec![Row::Room(room(1, "r@rooms.example"))])]).unwrap();
     assert!(open_reader(&dsn).unwrap().unwrap().load_room(&bare("r@rooms.example"), ALL).unwrap().is_some());
 
-    sql(&name, "UPDATE meta SET schema = 2");
+    sql(&name, "UPDATE meta SET schema = 37");
     let error = open_reader(&dsn).expect_err("the schema is too old");
-    assert!(matches!(error, StoreError::Older { found: 2, .. }), "{error}");
-    assert_eq!(sql(&name, "SELECT schema FROM meta"), "2");
+    assert!(matches!(error, StoreError::Older { found: 37, .. }), "{error}");
+    assert_eq!(sql(&name, "SELECT schema FROM meta"), "37");
     sql(&name, "UPDATE meta SET schema = 99, oldest = 98");
     assert!(matches!(open_reader(&dsn), Err(StoreError::Newer { found: 99, .. })));
     sql(&name, "UPDATE meta SET schema = 99, oldest = 1");
