@@ -1,5 +1,6 @@
 //! Opens the store for a node that writes to it, and reads the node's initial state.
 
+use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
@@ -38,24 +39,23 @@ pub fn open_sqlite(path: &Path, max_pages: Option<u32>, me: Incarnation) -> anyh
         e => e.into(),
     };
     let mut store = Sqlite::open(path, options).map_err(|e| startup_error("opened", e))?;
-    warn_if_world_accessible(path);
+    close_to_other_users(path);
     let Ownership { epoch, lane, .. } =
         store.take_over(me, clock::wall()).map_err(|e| startup_error("taken over", e))?;
     let stored = StoredState::read(&mut store).map_err(|e| startup_error("read", e))?;
     Ok(Opened { backend: Box::new(store), lane, epochs: Epochs::all(epoch), stored })
 }
 
-/// Warns if the store's files are accessible to all users. Group access is allowed, because it is usually deliberate,
-/// as on Kubernetes volumes.
-fn warn_if_world_accessible(store: &Path) {
-    let files = ["", "-wal", "-shm", ".lock"].map(|end| format!("{}{end}", store.display()));
-    let open = |file: &&String| std::fs::metadata(file).is_ok_and(|found| found.permissions().mode() & 0o007 != 0);
-    let open: Vec<&str> = files.iter().filter(open).map(String::as_str).collect();
-    if !open.is_empty() {
-        let files = open.join(" ");
-        tracing::warn!(
-            "every user of this machine can open the store, which holds the component's secret: chmod 600 {files}"
-        );
+/// Takes the permissions of other users from the store's files, which a copied backup may have. Group access stays,
+/// because it is usually deliberate, as on Kubernetes volumes.
+fn close_to_other_users(store: &Path) {
+    for file in ["", "-wal", "-shm", ".lock"].map(|end| format!("{}{end}", store.display())) {
+        let Ok(mode) = fs::metadata(&file).map(|found| found.permissions().mode()) else { continue };
+        if mode & 0o007 != 0
+            && let Err(error) = fs::set_permissions(&file, PermissionsExt::from_mode(mode & !0o007))
+        {
+            tracing::warn!(%error, "every user of this machine can read the store's secrets and messages: chmod 600 {file}");
+        }
     }
 }
 

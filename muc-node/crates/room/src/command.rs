@@ -1,6 +1,6 @@
 //! The commands that the service's administrator gives to a room, and their results. See [`crate::Room::execute`].
 //!
-//! Nodes exchange these types as JSON, also during a rolling upgrade. Give a new field a default.
+//! Nodes exchange these types as JSON. Give a new field a default.
 
 use std::fmt;
 
@@ -21,7 +21,7 @@ pub enum RoomCommand {
     Occupants,
     /// Lists the outcasts. Results in [`Response::Bans`].
     Bans,
-    /// Removes the sessions of a user or a domain with status 307.
+    /// Removes the sessions of a user or a domain with status 307, and ends their memberships of a private room.
     Kick {
         /// The user or the domain.
         user: BareJid,

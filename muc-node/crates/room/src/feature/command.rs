@@ -1,12 +1,14 @@
 //! Executes the commands of the service's administrator. They have the same effects as the XEP-0045 requests of a room
 //! owner, but they name no actor to the occupants and require no affiliation.
 
+use std::collections::BTreeSet;
+
 use jid::{BareJid, Jid};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Ban, Role};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
-use super::{archive, create, delivery, erase, oversight, role, service, webhook};
+use super::{archive, create, delivery, dismissal, erase, oversight, role, service, webhook};
 use crate::command::{Error, Impact, OccupantSummary, Response, RoomCommand};
 use crate::room::Room;
 use crate::state::{Nick, Occupant, RoomInfo, RoomView, entry_bytes};
@@ -17,13 +19,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
         RoomCommand::Occupants => Response::Occupants(list_occupants(room.view())),
         RoomCommand::Bans => Response::Bans(list_bans(room.view())),
         RoomCommand::Delivery(id) => delivery::inspect(room, id.as_deref())?,
-        RoomCommand::Kick { user, reason } => match kick(room, user, reason.as_deref()) {
-            0 => {
-                let room = room.info.jid();
-                return Err(Error::NotFound(format!("{user} is not in {room}: `occupants` lists the addresses")));
-            }
-            sessions => Response::Done(Impact::on_room(true, sessions)),
-        },
+        RoomCommand::Kick { user, reason } => Response::Done(kick_and_dismiss(room, user, reason.as_deref())?),
         RoomCommand::Ban(Ban { jid, reason }) => Response::Done(ban(room, jid, reason.as_deref())?),
         RoomCommand::Unban(user) => Response::Done(unban(room, user)?),
         RoomCommand::Destroy { reason } => Response::Done(destroy(room, reason.as_deref())?),
@@ -80,6 +76,38 @@ fn list_occupants(view: RoomView<'_>) -> Vec<OccupantSummary> {
 fn list_bans(view: RoomView<'_>) -> Vec<Ban> {
     let outcasts = view.affiliations.iter().filter(|row| row.value == Affiliation::Outcast);
     outcasts.map(|row| Ban { jid: row.jid.clone(), reason: row.reason.clone() }).collect()
+}
+
+/// Like an admin's kick, this also ends the occupants' memberships of a private room, or says why one stays.
+fn kick_and_dismiss(room: &mut Room, user: &BareJid, reason: Option<&str>) -> Result<Impact, Error> {
+    let jid = room.info.jid().clone();
+    let is_private = room.info.config().members_only && !is_conversation(&jid);
+    let members: BTreeSet<_> =
+        room.occupants.iter().map(Occupant::bare).filter(|it| is_private && entry_applies_to(user, it)).collect();
+    // The check needs the occupants.
+    let verdicts: Vec<_> = members.iter().map(|member| dismissal::check(room.view(), member)).collect();
+    let mut impact = match kick(room, user, reason) {
+        0 => return Err(Error::NotFound(format!("{user} is not in {jid}: `occupants` lists the addresses"))),
+        sessions => Impact::on_room(true, sessions),
+    };
+    for (member, verdict) in members.iter().zip(verdicts) {
+        let is_owner = room.affiliations.get(member).is_some_and(|row| row.value == Affiliation::Owner);
+        let obstacle = match verdict {
+            Err((_, _, cause)) => Some(cause),
+            Ok(()) if room.info.shares().source().is_some() => {
+                Some("this is a copy: kick the person on the room's site")
+            }
+            Ok(()) if is_owner && room.affiliations.count_owners() == 1 => Some("the room has no other owner"),
+            Ok(()) => None,
+        };
+        if let Some(cause) = obstacle {
+            impact.notes.push(format!("Warning: {member} can enter {jid} again ({cause})."));
+        } else {
+            affiliation::set_by_admin(room, member, Affiliation::None, reason, None);
+            impact.notes.push(format!("{member} is no longer a member of {jid}."));
+        }
+    }
+    Ok(impact)
 }
 
 /// Kicks the local and remote occupants that belong to a user or a domain. Returns the number of removed sessions.

@@ -62,8 +62,9 @@ fn is_declared(info: &RoomInfo, user: &BareJid) -> bool {
 /// Called before an admin gives `user` the affiliation `value`. A ban overrides a group by itself.
 pub(super) fn record(room: &mut Room, user: &BareJid, value: Affiliation) {
     let is_member = room.affiliations.get(user).is_some_and(|row| row.value >= Affiliation::Member);
-    let would_return = value == Affiliation::None && groups::include(&room.info, user)
-        || value < Affiliation::Member && room.info.config().members_only && is_declared(&room.info, user);
+    let shuts_out = value == Affiliation::Outcast || value == Affiliation::None && room.info.config().members_only;
+    let would_return =
+        value == Affiliation::None && groups::include(&room.info, user) || shuts_out && is_declared(&room.info, user);
     if is_member && would_return && room.features.dismissals.0.insert(user.clone()) {
         Dismissal.save(user, &mut room.outbox);
     }
