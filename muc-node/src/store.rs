@@ -5,6 +5,7 @@ mod logged;
 pub(crate) mod offline;
 mod open;
 pub(crate) mod queries;
+mod shares;
 mod space;
 pub(crate) mod staging;
 mod url;
@@ -29,6 +30,7 @@ use warren_store::{
 
 use self::logged::Logged;
 pub use self::open::{Opened, open_shared, open_sqlite};
+use self::shares::StoredShares;
 pub use self::url::StoreUrl;
 pub(crate) use self::url::canonical_path;
 use crate::admin::health::Health;
@@ -81,6 +83,7 @@ pub struct Store {
     probed_stated: u64,
     /// The store's capacity at the last measurement, or `u64::MAX` if it is unknown.
     capacity: Arc<AtomicU64>,
+    shares: Option<Arc<Mutex<StoredShares>>>,
     health: Arc<Health>,
 }
 
@@ -194,6 +197,7 @@ impl Store {
                 probed_written: 0,
                 probed_stated: 0,
                 capacity: Arc::new(AtomicU64::new(u64::MAX)),
+                shares: url.map(|url| Arc::new(Mutex::new(StoredShares::new(url.clone())))),
                 health,
             },
             inbox,
@@ -280,6 +284,7 @@ impl Store {
         let capacity = self.capacity.clone();
         let results = self.results.clone();
         let submitter = self.submitter.clone();
+        let shares = self.shares.clone().map(|stored| (stored, node.store_shares().clone()));
         let task = move |backend: &mut dyn Backend| {
             // The backend records its own failure, and the last measurement stays in effect.
             let Ok(space) = space::measure(backend, stated) else { return };
@@ -289,6 +294,12 @@ impl Store {
             let space =
                 space.map(Space::against_capacity).map(|space| StoreSpace { used: space.used + pending, ..space });
             capacity.store(space.map_or(u64::MAX, |space| space.capacity), Ordering::Relaxed);
+            if let (Some((stored, counted)), Some(space)) = (shares, space) {
+                match stored.lock().unwrap_or_else(PoisonError::into_inner).update(space, &counted) {
+                    Ok(merged) => drop(results.send(Input::StoreShares(merged))),
+                    Err(error) => tracing::info!(%error, "cannot store the used shares of the store; retrying"),
+                }
+            }
             drop(results.send(Input::StoreSpace { space, written }));
         };
         // A stopped writer is reported by the next submission.
