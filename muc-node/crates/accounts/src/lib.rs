@@ -83,7 +83,7 @@ pub use self::inbox::erase_waiting_copies;
 pub use self::login::Exchange;
 pub use self::manage::{count_data, erase_data};
 pub use self::names::{WARNING_LABEL, derive_nick, suggest_username};
-pub use self::oidc::{Backoff, DueRefresh, OidcLogin, Refresh, TokenFate};
+pub use self::oidc::{DueRefresh, OidcLogin, Refresh, RetryBounds, RetryBounds as Backoff, TokenFate};
 use self::online::Online;
 use self::pool::Pool;
 pub use self::push::is_secret_item;
@@ -227,18 +227,6 @@ pub trait Host: Send + Sync {
     fn push(&self, push: Push);
     /// Counts a notification whose recipients could not be looked up.
     fn count_dropped_notification(&self);
-    /// Whether no node of the site runs a release without private conversations.
-    fn all_nodes_support_conversations(&self) -> BoxFuture<'_, bool> {
-        Box::pin(async { true })
-    }
-    /// Whether a node of the site is known to run an earlier release.
-    fn has_older_nodes(&self) -> bool {
-        false
-    }
-    /// Whether a node of the site may run a release that does not read the batches of read positions.
-    fn needs_versioned_positions(&self) -> bool {
-        false
-    }
     /// Reports how long the oldest unfinished request has been waiting.
     fn report_request_delay(&self, delay: Duration);
     /// The node's clocks, checked for jumps.

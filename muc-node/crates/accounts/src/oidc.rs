@@ -15,7 +15,7 @@ use warren_os::clock;
 use warren_store::accounts::{AccountKind, AccountRow, Transaction};
 
 use self::name::account_name;
-pub use self::refresh::{Backoff, DueRefresh, Refresh, TokenFate};
+pub use self::refresh::{DueRefresh, Refresh, RetryBounds, TokenFate};
 use super::deletion::check_unreserved;
 use super::manage::{check_group_count, display_name};
 use super::{Account, Accounts, Error, Result, check_active, credentials, existing, parse_name};

@@ -30,16 +30,16 @@ pub struct DueRefresh {
     pub is_needed: bool,
 }
 
-/// Exponential backoff: each attempt waits for as long as the account has been unusable, within these bounds.
+/// Each attempt waits for as long as the account has been unusable, within these bounds.
 #[derive(Clone, Copy)]
-pub struct Backoff {
+pub struct RetryBounds {
     /// The shortest wait. It takes precedence over `max`.
     pub first: Duration,
     /// The longest wait.
     pub max: Duration,
 }
 
-impl Backoff {
+impl RetryBounds {
     fn next_attempt(self, unusable_since: UnixMs, now: UnixMs) -> UnixMs {
         now.plus(now.since(unusable_since).min(self.max).max(self.first))
     }
@@ -65,7 +65,7 @@ pub enum Refresh {
         /// The new token, if there is one.
         refresh_token: Option<Vec<u8>>,
         /// When to retry.
-        backoff: Backoff,
+        backoff: RetryBounds,
         /// The time after the first rejection from which a further one discards the token.
         retry_for: Duration,
     },
@@ -75,7 +75,7 @@ pub enum Refresh {
         /// The new token, if there is one.
         refresh_token: Option<Vec<u8>>,
         /// When to retry.
-        backoff: Backoff,
+        backoff: RetryBounds,
     },
     /// The provider was not asked. The token is kept until the account lapses, in case it gets a credential by then.
     Skipped {

@@ -19,7 +19,7 @@ fn oidc(subject: &str, username: &str) -> OidcLogin {
 }
 
 fn rejected(retry_for: Duration) -> Refresh {
-    let backoff = Backoff { first: Duration::ZERO, max: Duration::ZERO };
+    let backoff = RetryBounds { first: Duration::ZERO, max: Duration::ZERO };
     Refresh::Rejected { refresh_token: None, backoff, retry_for }
 }
 
@@ -76,7 +76,7 @@ async fn browser_session_lasts_through_an_outage_of_the_provider() {
         let session = node.accounts.read(move |db| Ok(db.session(&hash)?)).await.unwrap();
         session.map(|session| session.expires_at.unwrap().since(clock::wall()).as_secs().div_ceil(3600))
     };
-    let backoff = Backoff { first: Duration::ZERO, max: Duration::ZERO };
+    let backoff = RetryBounds { first: Duration::ZERO, max: Duration::ZERO };
     let unreachable = || Refresh::Unreachable { refresh_token: None, backoff };
     let verified = |valid_for| Refresh::Verified {
         groups: Vec::new(),

@@ -26,7 +26,7 @@ pub struct PairedPeer {
     pub key: Option<String>,
     /// Whether the row holds the key of another code or domain instead.
     pub has_stale_key: bool,
-    /// Whether [`Transaction::mark_code_used`] was called for the code.
+    /// Whether the table `used_code` lists the code.
     pub is_code_used: bool,
 }
 
@@ -118,10 +118,5 @@ impl Transaction<'_> {
             "UPDATE object SET peer_key = ?3, peer_key_uid = uid WHERE kind = ?1 AND uid = ?2",
             [kind.value(), peer.uid.value(), serde_json::to_string(&key).map_err(corrupt)?.value()],
         )
-    }
-
-    /// Records that the code with this pin is spent, which outlasts its FederationPeer.
-    pub fn mark_code_used(&mut self, code: &str) -> Result<()> {
-        self.execute("INSERT INTO used_code (code) VALUES (?1) ON CONFLICT DO NOTHING", [code.into()])
     }
 }
