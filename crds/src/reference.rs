@@ -11,6 +11,9 @@ This page lists the `spec` fields of Warren's three custom resources, in API ver
 with `kubectl apply` and `muc-node serve --manifests`, and unknown fields are errors. `kubectl explain` shows the same descriptions.
 `warren.chat/v1alpha1` has the same fields and [stays valid](../upgrading.md#api-versions).
 
+A *Secret key* is an object with two required fields: the `name` of a Secret in the same namespace, and a `key` in its `data` or
+`stringData`. A password or token must not end with a line break.
+
 See also the [concepts](../concepts.md), the [example manifests](../../examples), the [status conditions](operator.md#status-conditions)
 and the [API design](../internals/design/0002-api.md).
 ";
@@ -44,13 +47,22 @@ fn add_rows(page: &mut String, path: &str, schema: &JSONSchemaProps) {
         let required = if required { "**Required.** " } else { "" };
         let _ = writeln!(page, "| `{path}` | {} | {required}{description} |", type_name(field));
         match &field.items {
+            _ if is_secret_key(field) => {}
             Some(JSONSchemaPropsOrArray::Schema(item)) => add_rows(page, &format!("{path}[]."), item),
             _ => add_rows(page, &format!("{path}."), field),
         }
     }
 }
 
+/// Whether the schema is that of a `SecretKeyRef`, whose fields the introduction describes once.
+fn is_secret_key(schema: &JSONSchemaProps) -> bool {
+    schema.properties.as_ref().is_some_and(|properties| properties.keys().eq(["key", "name"]))
+}
+
 fn type_name(schema: &JSONSchemaProps) -> String {
+    if is_secret_key(schema) {
+        return "Secret key".to_owned();
+    }
     if let Some(values) = &schema.enum_ {
         return values.iter().filter_map(|value| value.0.as_str()).collect::<Vec<_>>().join(", ");
     }

@@ -3,6 +3,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use warren_model::people::MAX_NAME_CHARS;
 
 use crate::bounded::{ArchiveSize, Count, DAY, Grace, HOUR, MINUTE, Period, SECOND, Size, Timeout};
 use crate::clients::ClientsSpec;
@@ -72,7 +73,7 @@ pub struct MucServiceSpec {
 
     /// The site's name for the users of all sites, such as RV Aurora. At most 64 characters. Default: they see its domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(length(min = 1, max = 64))]
+    #[schemars(length(min = 1, max = MAX_NAME_CHARS))]
     pub display_name: Option<String>,
 
     /// The domains of this site's own users. No FederationPeer may vouch for users of these domains. 1 to 64 entries.

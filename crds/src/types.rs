@@ -1,13 +1,11 @@
 //! Field types that the three kinds share.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::{Deserialize, Serialize};
 
 use crate::k8s::KubeSchema;
-use crate::units;
 
 /// The pattern for a [`DOMAIN`] that may start with `*.`.
 pub(crate) const DOMAIN_OR_SUFFIX: &str = r"^(\*\.)?[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z0-9-]*[a-z0-9])?)*$";
@@ -20,16 +18,6 @@ pub(crate) const DOMAIN: &str = r"^[a-z0-9]([a-z0-9-]*[a-z0-9])?(\.[a-z0-9]([a-z
 pub(crate) const LOCALPART: &str = r#"^[^\x00-\x20"&'/:<>@\x7F]+$"#;
 /// The pattern for names of Kubernetes objects.
 pub(crate) const OBJECT_NAME: &str = r"^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$";
-
-/// A duration in the notation of Kubernetes, such as `500ms`, `1h30m` or `0`, with the additional unit `d`.
-pub struct DurationText(pub String);
-
-impl DurationText {
-    /// The duration, rounded up to milliseconds. `None` if the text is malformed or exceeds 64 bits of milliseconds.
-    pub fn parse(&self) -> Option<Duration> {
-        units::parse_duration(&self.0)
-    }
-}
 
 /// The schema of a string map with at most 16 entries, such as labels or annotations.
 pub(crate) fn labels(_: &mut SchemaGenerator) -> Schema {

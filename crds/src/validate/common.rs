@@ -55,9 +55,10 @@ pub(super) fn domain(field: &str, value: &str, finding: &mut Findings) -> Option
             && !l.starts_with('-')
             && !l.ends_with('-')
     };
-    let well_formed = value.len() <= 253 && value.split('.').all(label);
     // An `xn--` label must be valid Punycode. The JID parser checks that, but the schema's pattern cannot.
-    if well_formed && let Ok(domain) = jid::DomainPart::new(value) {
+    if value.split('.').all(label)
+        && let Ok(domain) = jid::DomainPart::new(value)
+    {
         return Some(domain.as_str().into());
     }
     let remedy = if let Some(name) = value.strip_suffix('.') {
@@ -86,7 +87,6 @@ pub(super) fn domain(field: &str, value: &str, finding: &mut Findings) -> Option
 /// Returns advice on how to correct `host`, or `None` if it is a valid host name or IP address.
 pub(super) fn invalid_host_remedy(host: &str) -> Option<String> {
     let is_name = !host.is_empty()
-        && host.len() <= 253
         && !host.starts_with(['-', '.'])
         && host.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'.' | b'_'));
     if is_name || host.parse::<IpAddr>().is_ok() {

@@ -36,9 +36,8 @@ pub(super) fn streams(
     }
     PeerStreams {
         endpoints,
-        // Only the site key authenticates the peer. No certificate has this pin, so any other stream from its domain fails.
+        // Rules out dialback. No certificate authenticates a paired peer either.
         proof: AuthMethod::Certificate,
-        keys: ["paired".into()].into(),
         require_tls: true,
         pairing: pairing(object, context, finding),
         ..PeerStreams::default()

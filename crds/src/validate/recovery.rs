@@ -7,8 +7,6 @@ use super::{ValidationContext, namespace};
 use crate::problem::{Findings, Reason};
 use crate::service::MucService;
 
-const MAX_ID_CHARS: usize = 64;
-
 pub(super) fn check(
     object: &MucService,
     context: &ValidationContext<'_>,
@@ -16,12 +14,12 @@ pub(super) fn check(
 ) -> Option<RecoveryRequest> {
     let spec = object.spec.recovery.as_ref()?;
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_');
-    if spec.id.is_empty() || spec.id.len() > MAX_ID_CHARS || !spec.id.chars().all(is_allowed) {
+    if !spec.id.chars().all(is_allowed) {
         finding.refuse(
             "spec.recovery.id",
             Reason::InvalidObject,
             format!("{:?} is not a valid id", spec.id),
-            format!("write 1 to {MAX_ID_CHARS} letters, digits, dots, dashes and underscores"),
+            "write only letters, digits, dots, dashes and underscores",
         );
     }
     // Only a warning, because the field outlives a peer that is removed later.

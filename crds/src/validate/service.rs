@@ -1,6 +1,6 @@
 //! Checks of `MucService`.
 
-use warren_model::people::{MAX_NAME_CHARS, clean_name};
+use warren_model::people::clean_name;
 use warren_model::{ComponentConfig, Contacts, S2sConfig, ServiceConfig, ServiceTimers, Staff, UnixMs, Unset};
 
 use super::common::{domain, domains, invalid_host_remedy, limits, networks, retention, unset};
@@ -92,12 +92,12 @@ pub(super) fn check(
 }
 
 fn display_name(name: &str, finding: &mut Findings) -> Box<str> {
-    if name.is_empty() || clean_name(name) != name {
+    if clean_name(name) != name {
         finding.refuse(
             "spec.displayName",
             Reason::InvalidObject,
-            "the name is empty or too long, or has control characters or surrounding spaces",
-            format!("write one line of at most {MAX_NAME_CHARS} characters"),
+            "the name has control characters or surrounding spaces",
+            "write one line without them",
         );
     }
     name.into()
