@@ -5,7 +5,6 @@ use std::io::{self, BufRead, BufReader, BufWriter, IsTerminal, Read, Write};
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
-use encoding_rs_io::DecodeReaderBytesBuilder;
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 use serde::Serialize;
 use tokio::time::Instant;
@@ -63,28 +62,21 @@ impl Console {
         let colour = terminals.output
             && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
             && std::env::var_os("TERM").is_some_and(|name| name != "dumb");
-        let mut console = Self::new(program, input, BufWriter::new(output), error, terminals);
+        let mut console = Self::new(program, BufReader::new(input), BufWriter::new(output), error, terminals);
         console.colour = colour;
         console
     }
 
     pub fn new(
         program: &'static str,
-        input: impl Read + Send + 'static,
+        input: impl BufRead + Send + 'static,
         output: impl Write + Send + 'static,
         error: impl Write + Send + 'static,
         terminals: Terminals,
     ) -> Self {
-        // Windows begins a file or a pipe with a byte order mark, which must not become part of a password. The decoder
-        // waits for three bytes, so it would hang on a short answer from a terminal.
-        let input: Box<dyn Read + Send> = if terminals.input {
-            Box::new(input)
-        } else {
-            Box::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
-        };
         Self {
             program,
-            input: Box::new(BufReader::new(input)),
+            input: Box::new(input),
             output: Box::new(output),
             error: Box::new(error),
             terminals,
@@ -233,6 +225,8 @@ impl Console {
             anyhow::Ok(line.trim_end_matches(['\n', '\r']).to_owned())
         };
         let password = read("Password")?;
+        // The `echo` of Windows keeps the space before `>` or `|`, and the user could then not log in.
+        ensure!(is_terminal || password.trim() == password, "the input has white space around the password: remove it");
         ensure!(!is_terminal || read("Repeat the password")? == password, "the passwords differ; nothing was changed");
         Ok(password)
     }
@@ -295,13 +289,12 @@ mod tests {
     }
 
     #[test]
-    fn password_from_a_file_of_windows_equals_the_typed_one() {
-        let text = "\u{feff}café au lait\r\n";
-        for file in [Vec::from(text), text.encode_utf16().flat_map(u16::to_le_bytes).collect()] {
-            let mut console =
-                Console::new("warren", io::Cursor::new(file), io::sink(), io::sink(), Terminals::default());
-            assert_eq!(console.read_new_password().unwrap(), "café au lait");
-        }
+    fn piped_password_loses_its_line_end_and_may_not_end_with_a_space() {
+        let read = |input: &'static [u8]| {
+            Console::new("warren", input, io::sink(), io::sink(), Terminals::default()).read_new_password()
+        };
+        assert_eq!(read(b"two words\r\n").unwrap(), "two words");
+        assert!(read(b"two words \r\n").unwrap_err().to_string().contains("white space"));
     }
 
     #[test]
