@@ -45,8 +45,7 @@ number! {
     /// Identifies a lane. Each run of a node process has one lane, which is the ordered sequence of its transactions.
     /// Marking the lane as closed in the store fences that process, so it can commit nothing more.
     ///
-    /// This is the key of the store's `lane` table. The table cannot get a clearer name, because nodes of two releases
-    /// share it during an upgrade.
+    /// This is the key of the store's `lane` table.
     Lane(u64)
 }
 number! {

@@ -357,7 +357,7 @@ pub struct RoomSummary {
 pub struct Trimmed {
     /// The lowest position that it has left.
     pub low: Seq,
-    /// If only a release before 0.5.0 has deleted entries, both are the time at which the oldest remaining one was logged.
+    /// If no deletion has recorded them, both are the time at which the oldest remaining entry was logged.
     pub newest: DeletedTimes,
 }
 

@@ -121,16 +121,15 @@ pub struct AffiliationRow {
     /// absent member. Unlike `nick`, it is not reserved.
     #[serde(default)]
     pub last_nick: Option<Box<str>>,
-    /// Whether an earlier release wrote the entry. When that release normalised a JID, it also replaced characters that
-    /// are newer than Unicode 3.2. So `jid` may differ from the address that was originally entered.
+    /// Whether the entry was stored with a normalisation that also replaced characters that are newer than Unicode 3.2.
+    /// If so, `jid` may differ from the address that was originally entered.
     #[serde(default)]
     pub legacy_jid: bool,
 }
 
 impl AffiliationRow {
     /// Whether the user has this affiliation as a member of a [`crate::Group`]. Such an entry is `managed` and has a
-    /// reason, whereas the entries that a `FederatedRoom` lists have none. Nodes of earlier releases, which do not know
-    /// groups, therefore remove the entry when they apply a change of the `FederatedRoom`.
+    /// reason, whereas the entries that a `FederatedRoom` lists have none.
     pub fn is_from_group(&self) -> bool {
         self.managed && self.reason.is_some()
     }
@@ -269,8 +268,7 @@ impl RecordRow {
     pub const DISMISSAL: &str = "dismissal";
     /// The kind of the records of another site's bans. Their key is the kind, a space and the user's address.
     pub const REMOTE_BAN: &str = "ban";
-    /// The key of the record whose body is the namespace that has declared the room last. Unlike a field of the
-    /// configuration, it survives the writes of an earlier release.
+    /// The key of the record whose body is the namespace that has declared the room last.
     pub const NAMESPACE: &str = "namespace";
     /// The key of the record that exists while the deletion of a `FederatedRoom` suspends the room's peerings. Its body
     /// is the last log position that the peers may still need, as eight big-endian bytes.
@@ -481,8 +479,7 @@ pub struct RoomRows {
     /// The room's vCard as canonically serialised XML. Empty if it has none.
     #[serde(default)]
     pub vcard: Vec<u8>,
-    /// The last log position that an earlier release (commit 83d0614) wrote, or 0 if it wrote none. That release used a
-    /// shorter format for message ids. Messages up to this position keep their short ids.
+    /// The last log position whose message id has the short format, or 0. Only a migration sets it.
     #[serde(default)]
     pub legacy_head: Seq,
     /// The sessions, ordered by `join_seq`.

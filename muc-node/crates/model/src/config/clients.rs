@@ -16,7 +16,7 @@ use crate::{DomainSet, IpNetwork, UnixMs};
 pub struct ClientsConfig {
     /// The domain of the users who connect directly. It is one of the service's home domains.
     pub domain: Box<str>,
-    /// The further domains whose users may use the rooms. `None` in a service that a release before 0.6.0 has stored.
+    /// The further domains whose users may use the rooms. `None` if the service was stored without the field.
     #[serde(default)]
     pub open_to: Option<DomainSet>,
     /// The origin at which browsers reach the service, such as `https://chat.example.org`.

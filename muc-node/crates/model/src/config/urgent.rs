@@ -46,7 +46,7 @@ impl UrgentSenders {
         }
     }
 
-    /// The inverse of [`Self::as_str`]. An unknown value, such as one of a later release, permits nobody.
+    /// The inverse of [`Self::as_str`]. An unknown value permits nobody.
     pub fn from_name(name: &str) -> Self {
         match name {
             "participants" => Self::Participants,
