@@ -14,14 +14,16 @@ hatter joins rabbithole@rooms.wonderland.lit as Hatter
 alice sends
   <message type='chat' to='rabbithole@rooms.wonderland.lit/Hatter'>
     <body>https://wonderland/files/000000000000000000000000000000000265069a/map.png</body></message>
-hatter receives
-  <message type='chat' from='rabbithole@rooms.wonderland.lit/Alice'>
-    <body>https://wonderland/files/000000000000000000000000000000000265069a/map.png</body>{*}</message>
-alice is told 'The file was sent only as a link to this site. {*}'
+alice receives
+  <message type='error' from='rabbithole@rooms.wonderland.lit/Hatter'><error type='modify'>
+    <not-acceptable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>
+hatter receives nothing
 alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit'><no-store xmlns='urn:xmpp:hints'/>
     <body>https://wonderland/files/000000000000000000000000000000000265069a/map.png</body></message>
-alice is told 'The file was sent only as a link to this site. {*}'
+alice receives
+  <message type='error' from='rabbithole@rooms.wonderland.lit'><error type='modify'>
+    <not-acceptable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></message>
 
 alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit'>

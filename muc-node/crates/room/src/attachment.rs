@@ -79,7 +79,7 @@ pub(crate) fn uploads(site: &Site, author: &Jid, content: &Content, kind: LogKin
 }
 
 /// Attaches the [`uploads`] of a message that was just logged, in the same transaction.
-pub(crate) fn attach_uploads(room: &mut Room, logged: &DecodedRow, _: &Content) {
+pub(crate) fn attach_uploads(room: &mut Room, logged: &DecodedRow) {
     let (Payload::Message(message), Some(author)) = (&logged.payload, &logged.row.jid) else { return };
     let seq = logged.row.seq;
     for &id in &message.files {

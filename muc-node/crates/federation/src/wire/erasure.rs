@@ -30,15 +30,27 @@ const LISTS: [(&str, SiteState); 3] =
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum EraseSignal {
-    Request { user: BareJid, until: UnixMs },
-    Report { id: String, sites: SiteStates },
+    Request {
+        user: BareJid,
+        until: UnixMs,
+        /// The user's occupant ids in the rooms that the request has passed, by which they have named a moderator.
+        occupant_ids: Vec<Box<str>>,
+    },
+    Report {
+        id: String,
+        sites: SiteStates,
+    },
 }
 
 impl EraseSignal {
     pub fn parse(element: &ChildRef<'_>) -> Option<Self> {
         if element.name == "erase" {
             let user = BareJid::new(&element.attr("jid")?).ok()?;
-            return Some(Self::Request { user, until: element.attr("until")?.parse().ok()? });
+            let ids = element.attr("ids").unwrap_or_default();
+            let mut bytes = 0;
+            let occupant_ids =
+                ids.split_ascii_whitespace().take_while(|id| fits(id, &mut bytes)).map(Box::from).collect();
+            return Some(Self::Request { user, until: element.attr("until")?.parse().ok()?, occupant_ids });
         }
         let mut sites = SiteStates::new();
         let mut bytes = 0;
@@ -53,9 +65,10 @@ impl EraseSignal {
 
     pub fn to_element(&self) -> El {
         match self {
-            Self::Request { user, until } => {
-                El::ns("erase", ns::WARREN_FMUC).attr("jid", user.as_str()).attr("until", until.to_string())
-            }
+            Self::Request { user, until, occupant_ids } => El::ns("erase", ns::WARREN_FMUC)
+                .attr("jid", user.as_str())
+                .attr("until", until.to_string())
+                .attr("ids", occupant_ids.join(" ")),
             Self::Report { id, sites } => {
                 let mut element = El::ns("erased", ns::WARREN_FMUC).attr("id", id);
                 let mut bytes = 0;

@@ -142,7 +142,7 @@ pub(crate) fn log_local_message(
             }),
         )
     });
-    attachment::attach_uploads(room, &logged, content);
+    attachment::attach_uploads(room, &logged);
     logged
 }
 

@@ -60,10 +60,10 @@ impl Topology<'_> {
 }
 
 /// Ties the files of a peer's message to its new log entry, in the same transaction.
-pub(super) fn attach_files(room: &mut Room, logged: &DecodedRow, content: &Content, source: &FileSource) {
+pub(super) fn attach_files(room: &mut Room, logged: &DecodedRow, source: &FileSource) {
     let Payload::Message(message) = &logged.payload else { return };
     match source {
-        FileSource::Uploads => attachment::attach_uploads(room, logged, content),
+        FileSource::Uploads => attachment::attach_uploads(room, logged),
         FileSource::Peer { .. } if message.files.is_empty() => {}
         FileSource::Peer { room: peer, .. } => {
             let own_author = if logged.row.ingress.is_none() { logged.row.jid.as_ref() } else { None };

@@ -193,13 +193,13 @@ fn repeat_and_correction_keep_the_file_and_a_retraction_ends_it() {
 }
 
 #[test]
-fn message_with_too_many_files_or_links_stays_plain_and_warns() {
+fn message_with_too_many_files_or_links_is_refused() {
     let files: Vec<_> = (0..17).map(|number| format!("{}/files/{}/a", BASES[SHIP], id(number))).collect();
-    for links in [files, vec![url(SHIP); 65]] {
+    for links in [files, vec![format!("{}/files/{}/a", BASES[SHIP], id(0)); 65]] {
         let mut chain = Sites::with_upload(None);
         chain.post(&format!("<body>{}</body>", links.join(" ")));
-        chain.expect(SHIP, &["sent only as a link"]);
-        chain.expect(HUB, &[&links.join(" ")]);
+        chain.expect(SHIP, &["cannot keep your file"]);
+        assert!(!chain.shown(HUB).contains("/files/"));
         assert_eq!(chain.file(HUB), None);
     }
 }

@@ -237,13 +237,15 @@ impl PeerFeature<'_, Erasures> {
         match signal {
             // A message of the user may still be on its way.
             EraseSignal::Request { .. } if p.is_some() && p != last_received => {}
-            EraseSignal::Request { user, until } => self.handle_erase_request(peer, user, *until),
+            EraseSignal::Request { user, until, occupant_ids } => {
+                let task = Task::new(user, *until, Some(peer), self.now.wall);
+                self.handle_erase_request(peer, user, Task { occupant_ids: occupant_ids.clone(), ..task });
+            }
             EraseSignal::Report { id, sites } => self.handle_erase_report(peer, id, sites),
         }
     }
 
-    fn handle_erase_request(&mut self, peer: &BareJid, user: &BareJid, until: UnixMs) {
-        let mut task = Task::new(user, until, Some(peer), self.now.wall);
+    fn handle_erase_request(&mut self, peer: &BareJid, user: &BareJid, mut task: Task) {
         if !self.policy().may_vouch(peer, user) {
             return self.report_erasure(&Task { own: SiteState::Failed, ..task });
         }
@@ -358,8 +360,13 @@ impl PeerFeature<'_, Erasures> {
             return;
         }
         let open = self.state.tasks.values().filter(|task| task.awaits(peer));
-        let requests =
-            open.filter_map(|task| Some(EraseSignal::Request { user: task.user.clone()?, until: task.until }));
+        let keys = self.room.info.keys();
+        let requests = open.filter_map(|task| {
+            let user = task.user.clone()?;
+            let mut occupant_ids = task.occupant_ids.clone();
+            occupant_ids.push(keys.occupant_id_via(&user, task.source.as_ref()));
+            Some(EraseSignal::Request { user, until: task.until, occupant_ids })
+        });
         for request in requests.collect::<Vec<_>>() {
             let position = p.as_deref().map(|p| El::ns("s", ns::WARREN_FMUC).attr("p", p));
             self.send_control(peer, wire::control_element().child(request.to_element()).children(position));

@@ -10,7 +10,7 @@ use warren_xmpp::form::exceeds_chars;
 use warren_xmpp::{Condition, El, ErrorType, Kind, MessageType, PresenceType, Stanza, StanzaError, StanzaWriter, ns};
 
 use super::{Removal, RemovalSender};
-use crate::feature::{MAX_REASON_CHARS, Moderation, affiliation, leave, moderation_notice};
+use crate::feature::{MAX_REASON_CHARS, Moderation, affiliation, foreign_moderator_id, leave, moderation_notice};
 use crate::federation::presence;
 use crate::notice::{self, Fact, NoticeKind, Wording};
 use crate::payload::{Cause, Leave};
@@ -206,8 +206,11 @@ impl RemovalSender<'_> {
     ) -> Stanza {
         let by = moderation.by.as_ref().and_then(|by| by.resource());
         let by = presence::local_actor_nick(self.room.view(), peer, by.map(ToOwned::to_owned));
+        // After a delay, the nickname may be another person's.
+        let present = by.as_deref().filter(|_| !stanza.content.has("delay", ns::DELAY));
+        let present = present.and_then(|nick| self.room.occupants.get(nick));
         let occupant_id =
-            by.as_deref().and_then(|nick| self.room.occupants.get(nick)).map(|occupant| occupant.occupant_id.clone());
+            present.map(|occupant| occupant.occupant_id.clone()).or_else(|| foreign_moderator_id(&stanza.content));
         let by = by.as_deref().map(|nick| (nick, occupant_id.as_deref()));
         let reason = moderation.reason.as_deref().filter(|reason| !exceeds_chars(reason, MAX_REASON_CHARS));
         let notice = moderation_notice(self.room.info.jid(), &moderation.id, by, reason);

@@ -15,7 +15,8 @@ use warren_xmpp::{Content, El, ns};
 
 use super::{Pull, Repair, Session};
 use crate::feature::{
-    MAX_REASON_CHARS, Moderation, message, moderation_notice, retract, sanitize_message, subject_only,
+    MAX_REASON_CHARS, Moderation, foreign_moderator_id, message, moderation_notice, retract, sanitize_message,
+    subject_only,
 };
 use crate::federation::admission::{self, Candidate, Kind, Route};
 use crate::federation::attachments::{FileSource, attach_files};
@@ -191,7 +192,7 @@ impl Repair<'_> {
         }
         if let Some(moderation) = moderation {
             entry.author = None;
-            return Ok(local_notice(self.room.info.jid(), &moderation));
+            return Ok(local_notice(self.room.info.jid(), &moderation, foreign_moderator_id(&parsed).as_deref()));
         }
         let content =
             message::disambiguate(&sanitize_message(&parsed)).filter(|it| !matches!(it.ns, ns::MUC | ns::MUC_USER));
@@ -278,7 +279,7 @@ impl Repair<'_> {
         self.room.peer_features.status.on_logged(&logged);
         if has_files && !injected(self.room.hooks.faults().files_not_recovered) {
             self.room.files().exchange_for_repair(source);
-            attach_files(self.room, &logged, content, &file_source);
+            attach_files(self.room, &logged, &file_source);
         }
         let target = retract::target(content).and_then(|id| self.archive_index().get(key_of(&id, &entry.by)));
         if entry.state == State::Removed {
@@ -365,8 +366,8 @@ impl Repair<'_> {
 }
 
 /// A moderation notice that names the moderator as an occupant of `room`.
-fn local_notice(room: &BareJid, moderation: &Moderation) -> Content {
-    let by = moderation.by.as_ref().and_then(|by| by.resource()).map(|nick| (nick.as_str(), None));
+fn local_notice(room: &BareJid, moderation: &Moderation, occupant_id: Option<&str>) -> Content {
+    let by = moderation.by.as_ref().and_then(|by| by.resource()).map(|nick| (nick.as_str(), occupant_id));
     let reason = moderation.reason.as_deref().filter(|reason| !exceeds_chars(reason, MAX_REASON_CHARS));
     moderation_notice(room, &moderation.id, by, reason)
 }
@@ -377,6 +378,7 @@ struct Tombstone {
     stamp: Option<UnixMs>,
     id: Option<String>,
     moderation: Option<Moderation>,
+    moderator_id: Option<Box<str>>,
 }
 
 impl Tombstone {
@@ -387,6 +389,7 @@ impl Tombstone {
         Self {
             stamp: element.attr("stamp").and_then(|stamp| stamp.parse().ok()),
             id: element.attr("id").filter(|id| id.len() <= MAX_ID_BYTES).map(String::from),
+            moderator_id: foreign_moderator_id(&content),
             moderation: children.find("moderated", ns::MODERATE).map(|moderated| Moderation {
                 id: String::new(),
                 by: moderated.attr("by").and_then(|by| Jid::new(&by).ok()),
@@ -398,7 +401,10 @@ impl Tombstone {
     fn render(self, room: &BareJid, now: UnixMs) -> ByteBuf {
         let stamp = self.stamp.unwrap_or(now);
         let mut element = El::ns("retracted", ns::RETRACT).attr("stamp", stamp.to_string()).attr_opt("id", self.id);
-        let notice = self.moderation.map(|moderation| local_notice(room, &moderation)).unwrap_or_default();
+        let notice = self
+            .moderation
+            .map(|moderation| local_notice(room, &moderation, self.moderator_id.as_deref()))
+            .unwrap_or_default();
         if let Some(retract) = notice.find("retract", ns::RETRACT) {
             element = element.raw(retract.children().bytes());
         }

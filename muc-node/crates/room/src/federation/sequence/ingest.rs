@@ -154,7 +154,7 @@ impl Sequence<'_> {
             }),
         };
         let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));
-        attach_files(self.room, &logged, &content, &file_source);
+        attach_files(self.room, &logged, &file_source);
         self.room.status().record_arrival(&logged);
         if let (Some(origin), Some(id)) = (origin, id) {
             self.room.repair().stop_missing(key_of(&id, &origin));

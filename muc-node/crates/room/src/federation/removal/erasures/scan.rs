@@ -34,18 +34,18 @@ impl Removal<'_> {
         let erasures = &mut self.room.peer_features.erasures;
         if erasures.scan.is_none()
             && let Some(key) = erasures.unscanned.pop_first()
-            && let Some(user) = erasures.tasks.get(&key).and_then(|task| task.user.clone())
+            && let Some(Task { user: Some(user), occupant_ids, .. }) = erasures.tasks.get(&key)
         {
-            self.start_erasure_scan(key, user);
+            let erasure = Erasure::new(user.clone()).known_as(occupant_ids);
+            self.start_erasure_scan(key, erasure);
         }
         self.room.erasures().send_due_signals();
     }
 
-    fn start_erasure_scan(&mut self, key: BareJid, user: BareJid) {
+    fn start_erasure_scan(&mut self, key: BareJid, erasure: Erasure) {
         let end = self.room.log.head();
-        self.room.sequence().begin_held_erasure(&user, end);
+        self.room.sequence().begin_held_erasure(erasure.user(), end);
         let read = Some(self.read_page_to_erase(Seq(0)));
-        let erasure = Erasure::new(user);
         self.room.peer_features.erasures.scan =
             Some(Scan { key, erasure, pass: Pass::CollectNicks, end, result: SiteState::Confirmed, read });
     }

@@ -34,6 +34,9 @@ pub(super) struct Task {
     pub id: String,
     /// `None` once no site is pending, so that the record does not keep the address.
     pub user: Option<BareJid>,
+    /// The ids from the request, until the task is finished.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub occupant_ids: Vec<Box<str>>,
     /// Later messages are kept, because they may be those of a new account. The clock of the user's site applies.
     pub until: UnixMs,
     pub started_at: UnixMs,
@@ -58,6 +61,7 @@ impl Task {
         Self {
             id: hash(&format!("{user} {}", until.0)),
             user: Some(user.clone()),
+            occupant_ids: Vec::new(),
             until,
             started_at: now,
             source: source.cloned(),
@@ -127,6 +131,7 @@ impl Task {
     pub fn forget_user_if_finished(&mut self) {
         if !self.is_open() {
             self.user = None;
+            self.occupant_ids.clear();
         }
     }
 }
