@@ -127,7 +127,7 @@ fn extract(content_type: &str, body: &[u8], urgent: Option<&UrgentPosts>) -> Res
     if text.trim_start().starts_with('{') {
         return from_json(&text, urgent);
     }
-    match from_form(&Form::urlencoded(&text, charset), urgent)? {
+    match from_form(&Form::urlencoded(text.trim(), charset), urgent)? {
         Some(message) => Ok(message),
         None if media_type.essence_str() == "application/json" => from_json(&text, urgent),
         None => Ok(text.into()),

@@ -36,6 +36,7 @@ fn forms_are_decoded() {
     for (body, expected) in [
         (r#"{"text": "hi"}"#, "hi"),
         ("payload=%7B%22text%22%3A%22a+b%22%7D", "a b"),
+        ("\r\ntext=a+b  \r\n", "a b"),
         ("channel=ops&payload=%7B%22text%22%3A%22a%26b%22%7D&token=x&", "a&b"),
         (r#"payload={"text": "disk 90% full"}"#, "disk 90% full"),
         ("text=as curl -d sends it&channel=ops", "as curl -d sends it"),
