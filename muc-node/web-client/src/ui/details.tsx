@@ -41,7 +41,7 @@ export function Details({ room, onClose }: { room: Room; onClose: () => void }) 
           )}
           {info?.showsAddresses && <small>{t.showsAddresses}</small>}
           <Select label={t.notifyMe} options={t.notifyLevels} value={room.notify} onChange={setNotify} />
-          {info?.hasPassword && <small>{t.notifyPasswordHint}</small>}
+          {info?.hasPassword && room.occupancy.self?.affiliation === "none" && <small>{t.notifyPasswordHint}</small>}
           <Problem error={error} />
           {room.mayInvite && <button onClick={() => showDialog(<Invite room={room} />)}>{t.invitePeople}</button>}
         </section>
