@@ -20,8 +20,19 @@ test("an open tab outlasts the lifetime of a login", async () => {
   await restartWith({ sessionLifetime: `${LIFETIME_S}s` });
   const user = await device("alice");
   await sleep((LIFETIME_S + 5) * 1000);
+  assert.equal(new URL(user.page.url()).pathname, "/chat", "the tab has been logged out");
   assert.equal(await user.page.evaluate(async () => (await fetch("/session")).status), 200);
   await user.waitFor("[data-connection=connected]");
+});
+
+test("an administrator learns beforehand that a new password ends her links", async () => {
+  await restartWith({ adminGroup: "admins" });
+  await addAccount("nora", hq, "--groups", "admins");
+  const user = await device("nora");
+  await user.follow("#account a[href='/account']");
+  await user.page.click("#password summary");
+  await user.waitFor("#ending-links", "guest links");
+  await inspect(user, "password-of-an-administrator");
 });
 
 test("a lost ntfy topic is shown until it is set up again", async () => {
@@ -34,8 +45,6 @@ test("a lost ntfy topic is shown until it is set up again", async () => {
   await user.follow("#account a[href='/account']");
   await user.follow("#ntfy [value=on]");
   await user.page.click("#password summary");
-  await user.waitFor("#ending-links", "guest links");
-  await inspect(user, "password-of-an-administrator");
   await user.fill("[name=current]", PASSWORD);
   await user.fill("[name=password]", "battery staple");
   await user.follow("#change-password");

@@ -44,6 +44,9 @@ test("a private room admits a colleague who is picked from a list", async () => 
 });
 
 test("a private room is listed only for its members", async () => {
+  await hq.kill();
+  hq.declareRooms({ board: { title: "Board", description: "Merger talks", config: { membersOnly: true } } });
+  await hq.start();
   const alice = await device("alice");
   const dave = await device("dave");
   const room = await alice.create("TakeOver", "private");
@@ -52,7 +55,7 @@ test("a private room is listed only for its members", async () => {
   await dave.waitFor(".entrance", "This room is private");
   await dave.press(".sidebar a", "Browse rooms");
   await dave.waitFor(".directory li", "Staff");
-  assert.doesNotMatch((await dave.texts("body")).join(), /TakeOver|On call/);
+  assert.doesNotMatch((await dave.texts("body")).join(), /TakeOver|Board|Merger/);
 
   const owner = await bot("alice");
   await owner.exchange(
@@ -106,6 +109,10 @@ test("an owner sets the topic and a password, silences, removes and bans, and de
   await dave.press(".entrance button");
   await dave.waitForRoom(room);
   await dave.waitFor(".header", "Friday's release");
+  await dave.press(".people");
+  await dave.waitFor(".details", "Notifications need an open tab");
+  await alice.waitFor(".details", "Notify me of");
+  assert.doesNotMatch((await alice.texts(".details")).join(), /need an open tab/, "a member gets notifications");
   await dave.write("/nick");
   await dave.fill("dialog input", "David");
   await dave.submitDialog();

@@ -168,6 +168,12 @@ export class Site {
     fs.writeFileSync(file, [JSON.stringify(service), ...others].join("\n"));
   }
 
+  /** @param {Record<string, object>} rooms The spec of each further room, for the next start. */
+  declareRooms(rooms) {
+    for (const room of roomManifests(rooms))
+      fs.appendFileSync(`${this.directory}/warren.yaml`, `\n---\n${JSON.stringify(room)}`);
+  }
+
   /** Starts the node, unless it is running. */
   async start() {
     if (this.#node) return;

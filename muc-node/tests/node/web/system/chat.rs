@@ -64,6 +64,7 @@ stories! {
     }
     logins {
         open_tab_outlasts_the_lifetime_of_a_login,
+        administrator_learns_beforehand,
         lost_ntfy_topic_is_shown_until_it_is_set_up_again,
     }
     messages {
