@@ -86,10 +86,17 @@ fn site_that_is_upgraded_before_the_crds_loses_nothing() {
         scenario(tool, Crds::FromChart, async |site| {
             let before = site.identities().await?;
             let early = site.deploy_site(SITE, tool, &[]).await;
-            println!("EARLY {early:?}");
             assert_eq!(site.identities().await?, before);
 
             site.deploy_operator(CHART, CRDS).await?;
+            if tool == Tool::Helm(Some(HELM_3)) {
+                // Helm 3 only warns of an unknown field, and never sends an unchanged one again.
+                early?;
+                site.helm(tool, &["rollback", "svc"]).await?;
+            } else {
+                let error = early.err().context("the CRDs have admitted an unknown field")?;
+                ensure!(error.to_string().contains("storeBytes"), "{error}");
+            }
             site.deploy_site(SITE, tool, &[]).await?;
             assert_eq!(site.identities().await?, before);
             assert_eq!(site.specs().await?["MucService svc"]["limits"]["storeBytes"], "8192Mi");
