@@ -226,7 +226,7 @@ async fn check_replaced_account(store: &str, nodes: [&DirectNode; 2]) -> Result<
     dodo.expect_body("A secret").await?;
 
     run(store, "account delete dodo --yes").await?;
-    run(store, "account release dodo").await?;
+    run(store, "account release dodo --force").await?;
     run(store, "account add dodo").await?;
     let mut dodo = nodes[1].login("dodo").await?;
     assert!(!bookmarks(&mut dodo).await?.contains(&old));

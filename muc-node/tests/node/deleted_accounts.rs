@@ -75,6 +75,23 @@ async fn newcomer_gets_neither_the_name_nor_after_its_release_the_rooms() -> Res
 }
 
 #[tokio::test]
+async fn name_stays_reserved_until_its_messages_are_erased() -> Result<()> {
+    let mut site = Site::hub("hq.lit").await;
+    site.start().await;
+    site.ok("account add ann").await;
+    let mut ann = site.login("ann").await?;
+    ann.join(&site.room("ops"), "Ann").await?;
+    ann.send_groupchat(&site.room("ops"), "My opinion").await?;
+    ann.expect_body("My opinion").await?;
+    site.ok("account delete ann --yes").await;
+    site.assert_fails("account release ann", "erase ann@hq.lit").await;
+    site.assert_fails("account add ann", "reserved").await;
+    site.ok("erase ann@hq.lit --yes").await;
+    site.ok("account release ann").await;
+    Ok(())
+}
+
+#[tokio::test]
 async fn memberships_on_paired_sites_end_after_an_outage_and_the_release_waits_for_that() -> Result<()> {
     let mut fleet = Fleet::new(["hq.lit", "ship.lit", "tug.lit"]).await;
     let owner = "affiliations: {entries: [{jid: alice@hq.lit, affiliation: Owner}";

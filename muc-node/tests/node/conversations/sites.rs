@@ -120,7 +120,7 @@ async fn sender_learns_of_a_block_a_replaced_account_and_a_wrong_address() -> Re
     assert!(!b.wait_for(&format!("log {}", copy_at(&old, "b.lit")), "A secret").await.contains("Unwanted"));
 
     b.ok("account delete dodo --yes").await;
-    b.ok("account release dodo").await;
+    b.ok("account release dodo --force").await;
     b.ok("account add dodo").await;
     alice.send_groupchat(&old, "Another secret").await?;
     expect_text(&mut alice, "has ended").await?;
