@@ -1,7 +1,7 @@
 //! Notices: messages in which the room itself informs its occupants, for example about an outage.
 //!
-//! A logged notice is a message row without a nick, a JID or an ingress. No release sends such a row to a peer, and all
-//! releases remove the `<notice/>` element from the messages of users and peers.
+//! A logged notice is a message row without a nick, a JID or an ingress. A room sends no such row to a peer, and
+//! removes the `<notice/>` element from the messages of users and peers.
 //!
 //! Clients receive a notice from a reserved nick, which is the domain of the service. Gajim does not store a message
 //! from the room's bare JID, so its users would see the notice only if they had the room open at that moment.

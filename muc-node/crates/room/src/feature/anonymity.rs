@@ -1,6 +1,6 @@
 //! Records when a room is semi-anonymous, so that a message keeps the anonymity under which it was written.
 //!
-//! A non-anonymous room without that record, from an import or a release before 0.6.0, reads its log once for the
+//! A non-anonymous room without that record, such as an imported or migrated one, reads its log once for the
 //! announcements of the change (XEP-0045 10.2.1). Meanwhile, its stored messages count as anonymous, and archive queries
 //! wait.
 

@@ -91,8 +91,8 @@ pub(super) fn check_nick_available(view: RoomView<'_>, user: &BareJid, nick: &st
 
 /// Moves all sessions of `old` to the occupant `new`, which belongs to the same account.
 ///
-/// The room logs a leave and a join for each session, because neither earlier Warren releases nor the federation
-/// protocol have an event for merging two occupants.
+/// The room logs a leave and a join for each session, because the federation protocol has no
+/// event for merging two occupants.
 fn merge_occupant(room: &mut Room, old: &Nick, new: &Nick, request: &Incoming<'_>) {
     let Some(mut sessions) = room.occupants.get(old).map(|occupant| occupant.sessions.clone()) else { return };
     // The session that requested the nick change moves last, because the occupant shows the presence of the last

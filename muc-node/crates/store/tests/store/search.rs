@@ -119,7 +119,7 @@ pub fn outdated_blocks_are_read_whole_until_replaced(
 ) {
     fill(store);
     update(index);
-    // Release 0.2.0 writes this statement, and lacks the terms that are looked up.
+    // A block from before the migration lacks the terms that are looked up.
     execute("DELETE FROM search_block WHERE room = 1 AND block = 7");
     execute(
         "INSERT INTO search_block (room, block, stale, postings, terms) \

@@ -60,7 +60,6 @@ pub(in crate::feature) struct Incidents(BTreeMap<Box<str>, Incident>);
 impl Incidents {
     pub(in crate::feature) fn restore(rows: &[RecordRow]) -> Self {
         let rows = rows.iter().filter(|row| row.key.starts_with(KEY_PREFIX));
-        // A later release may have written another format.
         Self(rows.filter_map(|row| Some((row.key.clone(), ciborium::from_reader(&row.body[..]).ok()?))).collect())
     }
 

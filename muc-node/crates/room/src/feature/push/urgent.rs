@@ -104,7 +104,6 @@ impl UrgentMessages {
         let now = outbox.now();
         let mut records = Vec::new();
         for row in rows.iter().filter(|row| row.key.starts_with(KEY_PREFIX)) {
-            // A later release may have written another format.
             let Ok(mut record) = ciborium::from_reader::<Record, _>(&row.body[..]) else { continue };
             let waited = site.expiry_time(now.wall).since(record.waiting_since);
             if waited > MAX_INTERRUPTION {

@@ -16,8 +16,8 @@ use crate::payload::{Message, Payload};
 use crate::room::Room;
 use crate::state::{DecodedRow, Outbox};
 
-/// The key of the record. It must never change. A migration writes it without a body for the texts that releases before
-/// 0.6.0 have hidden.
+/// The key of the record. It must never change. A migration writes it without a body for hidden texts that have no
+/// record.
 const RECORD_KEY: &str = "hidden-texts";
 const MAX_HIDDEN_TIME: Duration = Duration::from_hours(7 * 24);
 /// The times are rounded down to this, so that a room reads the range at most once a day.
