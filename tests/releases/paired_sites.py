@@ -2,15 +2,18 @@
 
 import base64
 import contextlib
+import functools
 import hashlib
 import http.client
 import json
 import random
+import re
 import socket
 import struct
 import subprocess
 import threading
 import time
+import urllib.parse
 import xml.etree.ElementTree as ET
 import zlib
 from collections.abc import Callable, Iterator
@@ -50,6 +53,11 @@ def wait(what: str, condition: Callable[[], object]) -> None:
         if time.monotonic() > deadline:
             raise TimeoutError(f"timed out waiting for {what}")
         time.sleep(0.2)
+
+
+def unsigned_path(text: str) -> str:
+    """Reduces a file's URL to the path that a login opens on every site. Other text stays as it is."""
+    return re.sub(r"^.*(/files/[^/]+)(?:/[^/]+)?(/[^/]+)$", r"\1\2", text)
 
 
 def picture(seed: int) -> bytes:
@@ -134,13 +142,7 @@ class Site:
         """Writes the manifests, and returns the output of `init`."""
         printed = self.run("init", self.domain, "--dir", str(self.directory), *flags)
         path = self.directory / "warren.yaml"
-        # The data must not expire.
-        text = (
-            path.read_text()
-            .replace("maxAge: 365d, ", "")
-            .replace("  # Each room keeps a year of messages.\n", "")
-        )
-        text = text.replace(
+        text = path.read_text().replace(
             f'"https://{self.domain}:5281"', f'"{self.url}"\n    requireTls: false'
         )
         path.write_text(
@@ -245,18 +247,36 @@ class Site:
             lambda: text in self.call("log", self.room(localpart)).stdout,
         )
 
-    def request(
-        self, method: str, path: str, body: bytes | None = None
-    ) -> tuple[int, bytes]:
-        with contextlib.closing(
+    def connect(self) -> contextlib.closing[http.client.HTTPConnection]:
+        return contextlib.closing(
             http.client.HTTPConnection("127.0.0.1", self.ports["http"], TIMEOUT_SECONDS)
-        ) as web:
-            web.request(method, path, body, {"Accept": "text/html"})
+        )
+
+    def request(
+        self, method: str, path: str, body: bytes | None = None, **headers: str
+    ) -> tuple[int, bytes]:
+        with self.connect() as web:
+            web.request(method, path, body, {"Accept": "text/html", **headers})
             response = web.getresponse()
             return response.status, response.read()
 
+    @functools.cached_property
+    def cookie(self) -> str:
+        """The login of the site's first user, who is in every room with a file."""
+        form = {"username": USERS[self.name][0], "password": PASSWORD}
+        headers = {
+            "Origin": self.url,
+            "Content-Type": "application/x-www-form-urlencoded",
+        }
+        with self.connect() as web:
+            web.request("POST", "/login", urllib.parse.urlencode(form), headers)
+            return web.getresponse().headers["Set-Cookie"].partition(";")[0]
+
+    def get_file(self, path: str) -> tuple[int, bytes]:
+        return self.request("GET", path, Cookie=self.cookie)
+
     def file_status(self, path: str) -> dict[str, Any]:
-        status, body = self.request("GET", f"{path}?status")
+        status, body = self.get_file(f"{path}?status")
         return dict(json.loads(body)) if status == http.client.OK else {"state": status}
 
     def received_bytes(self, path: str) -> int:
@@ -385,7 +405,7 @@ class User:
         message = self.post(
             localpart, get, f"<x xmlns='jabber:x:oob'><url>{get}</url></x>"
         )
-        return get.removeprefix(self.site.url), message
+        return unsigned_path(get), message
 
     def mark_read(self, localpart: str, message: ET.Element) -> None:
         room = self.site.room(localpart)
@@ -414,9 +434,7 @@ class User:
                 for result in stanza.iterfind("{*}result")
             ):
                 body = result.findtext(".//{*}body")
-                messages.append(
-                    [result.get("id"), body and body[max(body.find("/files/"), 0) :]]
-                )
+                messages.append([result.get("id"), body and unsigned_path(body)])
             if response[0].get("complete") == "true":
                 return messages
 
@@ -467,7 +485,7 @@ class Recording:
             "reduced": "?variant=reduced",
         }
         responses = {
-            version: user.site.request("GET", path + query)
+            version: user.site.get_file(path + query)
             for version, query in queries.items()
         }
         served = {
