@@ -48,7 +48,7 @@ pub enum DecodeError {
         limit: usize,
     },
     /// The hello names a version other than [`crate::VERSION`].
-    #[error("version {0} of the compact link is not supported; upgrade the site that runs the older release")]
+    #[error("version {0} of the compact link is not supported; upgrade the older site")]
     Version(u32),
     /// The hello is addressed to another domain.
     #[error("only {0} is served here; check the peer's domain and endpoints")]

@@ -308,7 +308,7 @@ impl Payload {
         bytes
     }
 
-    /// Deserialises a stored payload. Returns `None` if it is unreadable, because a later release wrote it.
+    /// Deserialises a stored payload. Returns `None` if it is unreadable.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         ciborium::from_reader(bytes).ok()
     }

@@ -67,14 +67,8 @@ pub fn terms_of(row: &LogRow) -> Vec<Term> {
         return reaction_target(row).iter().map(|id| reaction_term(id)).collect();
     };
     let mut terms = Vec::with_capacity(32);
-    let spelled = Words::as_spelled(&document.text());
-    let unified = spelled.unified();
-    for word in unified.as_ref().unwrap_or(&spelled).iter() {
+    for word in Words::of(&document.text()).iter() {
         terms.extend(prefixes(word).chain([word]).map(|word| Term::of(&[word])));
-    }
-    if unified.is_some() {
-        // A node of release 0.2.0 that shares the store looks these up.
-        terms.extend(spelled.iter().map(|word| Term::of(&[word])));
     }
     terms.push(nick_term(&row.nick));
     terms.extend(row.jid.as_ref().map(user_term));

@@ -22,7 +22,7 @@ impl Words {
     }
 
     /// The words before [`Self::unified`].
-    pub(super) fn as_spelled(text: &str) -> Self {
+    fn as_spelled(text: &str) -> Self {
         let mut words = Self(String::with_capacity(text.len() + 2));
         words.end_word();
         if text.is_ascii() {
@@ -50,7 +50,7 @@ impl Words {
 
     /// Gives one spelling to the characters that look alike, and that differ between keyboards. `None` if that changes
     /// nothing.
-    pub(super) fn unified(&self) -> Option<Self> {
+    fn unified(&self) -> Option<Self> {
         if self.0.is_ascii() {
             return None;
         }

@@ -51,7 +51,7 @@ pub(crate) struct DecodedRow {
 }
 
 impl DecodedRow {
-    /// Decodes a stored row. Returns `None` if the payload is unreadable, because a later release wrote it.
+    /// Decodes a stored row. Returns `None` if the payload is unreadable.
     pub fn decode(row: LogRow) -> Option<Arc<Self>> {
         let payload = Payload::decode(&row.payload)?;
         Some(Arc::new(Self { row, payload }))
