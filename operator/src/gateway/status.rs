@@ -31,7 +31,7 @@ pub(super) fn complete(
         Ok(status) => status,
         Err(error) if error.kind == ErrorKind::Unavailable => Status {
             domain: service.spec.domain.clone(),
-            problems: vec![problem(Reason::AwaitingNodes, Severity::Error, "pods", &error.message, &describe)],
+            problems: vec![problem(Reason::AwaitingNodes.as_str(), Severity::Error, "pods", &error.message, &describe)],
             ..Status::default()
         },
         Err(error) => return Err(error),

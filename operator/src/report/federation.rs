@@ -54,7 +54,6 @@ impl<'a> Federation<'a> {
                 direction: peer.direction,
                 state,
                 since: before.and_then(|before| before.since.clone()).or_else(|| Some(now.clone())),
-                ..RoomPeer::default()
             }
         };
         self.0.iter().take(FederatedRoomStatus::MAX_PEERS).map(status).collect()
