@@ -398,9 +398,13 @@ spec:
                     nullable: true
                     type: boolean
                   jidExposure:
-                    description: "Real: peers receive the occupants' real JIDs."
+                    description: |-
+                      Consent to sharing the occupants' real JIDs with peers. Required for a semi-anonymous room, unless it is only
+                      on equal sites. Real: peers receive the JIDs, as XEP-0289 specifies, so their administrators and moderators can
+                      see them.
                     enum:
                     - Real
+                    - null
                     nullable: true
                     type: string
                   remoteMembers:
@@ -1174,6 +1178,7 @@ spec:
                   jidExposure:
                     enum:
                     - Real
+                    - null
                     nullable: true
                     type: string
                   remoteMembers:
