@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
-use warren_accounts::{self as accounts, Backoff, DueRefresh, Refresh, TokenFate};
+use warren_accounts::{self as accounts, DueRefresh, Refresh, RetryBounds, TokenFate};
 use warren_model::OidcConfig;
 
 use super::error::Error;
@@ -136,7 +136,7 @@ async fn ask_provider(provider: &Provider, vault: &Vault, account: &DueRefresh) 
     let refresh_token = refresh_token
         .and_then(|token| vault.seal(&token, &account.subject).inspect_err(|error| tracing::error!("{error:#}")).ok());
     let backoff =
-        Backoff { first: FIRST_RETRY_DELAY.min(delay(config)).max(provider.retry_after()), max: delay(config) };
+        RetryBounds { first: FIRST_RETRY_DELAY.min(delay(config)).max(provider.retry_after()), max: delay(config) };
     let cause = match claims {
         Ok(claims) => {
             let Ok(groups) = provider.groups(&claims).or_else(|cause| provider.record(Err(Error::Failed(cause))))
