@@ -50,7 +50,7 @@ async fn link_of_init_creates_one_administrator_who_sets_a_topic_until_dismissed
     sam.skip_to("forbidden").await;
 
     site.ok(&format!("account delete {} --yes", session["jid"].as_str().unwrap())).await;
-    site.ok(&format!("account release {}", session["jid"].as_str().unwrap())).await;
+    site.ok(&format!("account release {} --force", session["jid"].as_str().unwrap())).await;
     site.start().await;
     assert_eq!(redeem(addr, &link, "eve").await.status, 404);
     race(addr, &link_in(&site.ok("account invite --admin").await)).await;
