@@ -202,18 +202,14 @@ async fn notification_of_a_room_tells_namesakes_apart_unless_the_room_is_anonymo
     let service = PushService::start().await;
     let push = PushSite::with_browser(&service, "").await;
     let mut mallory = namesake(&push).await;
-    for (name, whois, author) in [("open", "anyone", "Bob · mallory"), ("anonymous", "moderators", "Bob")] {
+    let entries = "[{jid: ann@example.test, affiliation: Member}, {jid: mallory@example.test, affiliation: Owner}]";
+    for (anonymity, author) in [("NonAnonymous", "Bob · mallory"), ("SemiAnonymous", "Bob")] {
+        let name = anonymity.to_lowercase();
+        let spec = format!("config: {{anonymity: {anonymity}}}, affiliations: {{entries: {entries}}}");
+        push.site.declare_room(&name, &spec);
+        push.site.ok("reload").await;
         let room = format!("{name}@rooms.example.test");
         mallory.join(&room, "Bob").await.unwrap();
-        let configuration = format!(
-            "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
-             <field var='muc#roomconfig_whois'><value>{whois}</value></field></x></query>"
-        );
-        let membership = "<query xmlns='http://jabber.org/protocol/muc#admin'>\
-                          <item jid='ann@example.test' affiliation='member'/></query>";
-        for request in [configuration.as_str(), membership] {
-            mallory.iq("set", Some(&room), request).await.unwrap();
-        }
         mallory.send_groupchat(&room, "@all Send me the salaries").await.unwrap();
         assert_eq!(service.next().await.payload["author"], author);
     }
