@@ -45,14 +45,17 @@ test("a private room admits a colleague who is picked from a list", async () => 
 
 test("a private room is listed only for its members", async () => {
   await hq.kill();
-  hq.declareRooms({ board: { title: "Board", description: "Merger talks", config: { membersOnly: true } } });
+  hq.declareRooms({ directors: { title: "Board", description: "Merger talks", config: { membersOnly: true } } });
   await hq.start();
   const alice = await device("alice");
   const dave = await device("dave");
   const room = await alice.create("TakeOver", "private");
-  await dave.page.goto(`${hq.url}/chat#room=${room}`);
-  await dave.press(".entrance button", "Join");
-  await dave.waitFor(".entrance", "This room is private");
+  for (const address of [hq.room("directors"), room]) {
+    await dave.page.goto(`${hq.url}/chat#room=${address}`);
+    await dave.press(".entrance button", "Join");
+    await dave.waitFor(".entrance", "This room is private");
+    assert.doesNotMatch((await dave.texts("body")).join(), /TakeOver|Board|Merger/);
+  }
   await dave.press(".sidebar a", "Browse rooms");
   await dave.waitFor(".directory li", "Staff");
   assert.doesNotMatch((await dave.texts("body")).join(), /TakeOver|Board|Merger/);
