@@ -1,16 +1,27 @@
-//! Keeps the guides short enough to be read.
+//! Keeps the manual short enough to be read.
 
 use std::fs;
 use std::path::Path;
 
 use super::markdown::{Page, repository};
 
-const MAX_WORDS: usize = 45_300;
+const MAX_GUIDE_WORDS: usize = 44_300;
+const MAX_MANUAL_WORDS: usize = 146_000;
+
+fn count_words(includes: impl Fn(&Page) -> bool) -> usize {
+    let pages = Page::all().into_iter().filter(includes);
+    let texts = pages.map(|page| fs::read_to_string(repository().join(page.path)).unwrap());
+    texts.map(|text| text.split_whitespace().count()).sum()
+}
 
 #[test]
 fn guides_stay_within_their_word_limit() {
-    let guides = Page::all().into_iter().filter(|page| page.path.parent() == Some(Path::new("docs")));
-    let texts = guides.map(|page| fs::read_to_string(repository().join(page.path)).unwrap());
-    let words: usize = texts.map(|text| text.split_whitespace().count()).sum();
-    assert!((1..=MAX_WORDS).contains(&words), "the guides have {words} words: move details to docs/reference");
+    let words = count_words(|page| page.path.parent() == Some(Path::new("docs")));
+    assert!((1..=MAX_GUIDE_WORDS).contains(&words), "the guides have {words} words: move details to docs/reference");
+}
+
+#[test]
+fn manual_stays_within_its_word_limit() {
+    let words = count_words(Page::is_in_manual);
+    assert!((1..=MAX_MANUAL_WORDS).contains(&words), "the manual has {words} words: remove repetition and history");
 }

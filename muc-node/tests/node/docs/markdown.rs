@@ -72,6 +72,11 @@ impl Page {
         page
     }
 
+    /// Whether the file is in the repository's root or below `docs`.
+    pub fn is_in_manual(&self) -> bool {
+        self.path.starts_with("docs") || self.path.parent() == Some(Path::new(""))
+    }
+
     /// The contents of the inline code spans.
     pub fn code_spans(&self) -> impl Iterator<Item = &str> {
         self.prose.split('`').skip(1).step_by(2)
