@@ -34,6 +34,7 @@ TIMEOUT_SECONDS = 60
 
 CLIENTS = f"""  homeDomains: [wonderland.lit, {DOMAIN}]
   clients:
+    openTo: ['*']
     domain: {DOMAIN}
     requireTls: false
     publicUrl: http://{HOST}

@@ -24,6 +24,8 @@ from ports import reserve_port
 
 PASSWORD = "correct horse"
 USERS = {"hq": ["hanna", "henry", "hugo"], "ship": ["sam", "sara"]}
+# On equal sites, `ann` reads the files.
+FILE_READERS = {"hq": "hanna", "ship": "sam"}
 # The ports that a fixture names. The tests replace them.
 RECORDED_HTTP_PORTS = {"hq": 5280, "ship": 5281}
 RECORDED_S2S_PORT = 5269
@@ -262,8 +264,8 @@ class Site:
 
     @functools.cached_property
     def cookie(self) -> str:
-        """The login of the site's first user, who is in every room with a file."""
-        form = {"username": USERS[self.name][0], "password": PASSWORD}
+        """The login of a user who is in every room with a file."""
+        form = {"username": FILE_READERS.get(self.name, "ann"), "password": PASSWORD}
         headers = {
             "Origin": self.url,
             "Content-Type": "application/x-www-form-urlencoded",

@@ -133,6 +133,9 @@ fn state_legacy_defaults(manifests: &str) -> String {
 
 /// The upgrade step for a site with its own accounts that also serves the users of other servers.
 fn open_to_other_domains(manifests: &str) -> String {
+    if manifests.contains("openTo") {
+        return manifests.to_owned();
+    }
     manifests
         .replace("\n  clients:\n", "\n  clients:\n    openTo: ['*']\n")
         .replace("\n  clients: {", "\n  clients: {openTo: ['*'], ")
