@@ -83,7 +83,7 @@ pub use self::inbox::erase_waiting_copies;
 pub use self::login::Exchange;
 pub use self::manage::{count_data, erase_data};
 pub use self::names::{WARNING_LABEL, derive_nick, suggest_username};
-pub use self::oidc::{DueRefresh, OidcLogin, Refresh, RetryBounds, RetryBounds as Backoff, TokenFate};
+pub use self::oidc::{DueRefresh, OidcLogin, Refresh, RetryBounds, TokenFate};
 use self::online::Online;
 use self::pool::Pool;
 pub use self::push::is_secret_item;
