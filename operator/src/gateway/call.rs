@@ -8,6 +8,7 @@ use k8s_openapi::api::authentication::v1::UserInfo;
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use warren_admin::{Access, Error, ErrorKind, Reply, Request};
+use warren_model::cluster::NODE_PROTOCOL;
 
 use super::protocol::{Call, Frame, digest};
 use super::{Gateway, access, is_dns_label, status};
@@ -51,6 +52,12 @@ fn parse(body: &str) -> Result<Call, Error> {
         let message = format!("the operator cannot parse the call: {error}; use the plugin of the operator's release");
         Error::new(ErrorKind::Unsupported, message)
     })?;
+    if call.protocol != NODE_PROTOCOL {
+        let remedy = "use the plugin of the operator's release";
+        let message =
+            format!("the plugin has protocol {} and the operator has {NODE_PROTOCOL}; {remedy}", call.protocol);
+        return Err(Error::new(ErrorKind::Unsupported, message));
+    }
     // The namespace becomes part of the URLs of the operator's own requests.
     if !is_dns_label(&call.namespace) {
         return Err(Error::new(ErrorKind::Invalid, "the namespace is not a valid DNS label"));
@@ -104,8 +111,8 @@ mod tests {
     #[test]
     fn invalid_namespaces_and_unknown_commands_are_rejected() {
         let kind = |namespace: &str, command: &str| {
-            let call =
-                json!({"namespace": namespace, "service": "chat", "session": "s", "request": {"command": command}});
+            let call = json!({"protocol": NODE_PROTOCOL, "namespace": namespace, "service": "chat", "session": "s",
+                "request": {"command": command}});
             parse(&call.to_string()).err().map(|error| error.kind)
         };
         assert_eq!(kind("team-1", "status"), None);
@@ -113,5 +120,11 @@ mod tests {
             assert_eq!(kind(namespace, "status"), Some(ErrorKind::Invalid), "{namespace}");
         }
         assert_eq!(kind("team-1", "reboot"), Some(ErrorKind::Unsupported));
+    }
+
+    #[test]
+    fn plugin_without_the_protocol_number_is_refused() {
+        let call = json!({"namespace": "chat", "service": "chat", "session": "s", "request": {"command": "status"}});
+        assert!(parse(&call.to_string()).unwrap_err().message.starts_with("the plugin has protocol 0"));
     }
 }

@@ -12,6 +12,7 @@ use tokio::time::timeout;
 use warren_admin::{Error, ErrorKind, Replies, Reply, Request, Service};
 use warren_crds::MucService;
 use warren_crds::status::GatewayRef;
+use warren_model::cluster::NODE_PROTOCOL;
 
 use super::protocol::{Call, Frame, PATH, PORT_NAME, digest, random_token};
 use super::ticket::{AdminTicket, AdminTicketSpec};
@@ -48,7 +49,8 @@ impl GatewayClient {
 
     async fn open(self, request: Request) -> Result<OpenCall, Error> {
         let (namespace, service, session) = (self.namespace.clone(), self.service.clone(), self.session.clone());
-        let body = serde_json::to_string(&Call { namespace, service, session, request }).map_err(internal)?;
+        let body = serde_json::to_string(&Call { protocol: NODE_PROTOCOL, namespace, service, session, request })
+            .map_err(internal)?;
         let GatewayRef { namespace, name } = &self.gateway;
         let url = format!("/api/v1/namespaces/{namespace}/services/https:{name}:{PORT_NAME}/proxy{PATH}");
         let post = hyper::Request::post(url).header(CONTENT_TYPE, "application/json");

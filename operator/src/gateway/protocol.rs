@@ -1,6 +1,7 @@
 //! The messages between the plugin and the gateway. The request body is one [`Call`], and the response body is one
 //! [`Frame`] per line.
 
+use data_encoding::HEXLOWER;
 use serde::{Deserialize, Serialize};
 use warren_admin::{Error, Reply, Request};
 
@@ -12,6 +13,9 @@ pub(super) const PATH: &str = "/call";
 /// A request for one MucService.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Call {
+    /// The protocol number of the plugin, which could misread the replies of nodes with another number.
+    #[serde(default)]
+    pub protocol: u32,
     pub namespace: String,
     pub service: String,
     /// A random secret that the plugin reuses in all its calls, so that the gateway can recognise a caller that it has
@@ -46,5 +50,5 @@ pub(super) fn random_token() -> Result<String, Error> {
     getrandom::fill(&mut bytes).map_err(|error| {
         Error::new(warren_admin::ErrorKind::Internal, format!("cannot generate random bytes: {error}"))
     })?;
-    Ok(format!("{:032x}", u128::from_be_bytes(bytes)))
+    Ok(HEXLOWER.encode(&bytes))
 }

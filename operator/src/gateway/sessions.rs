@@ -53,7 +53,13 @@ mod tests {
     use super::*;
 
     fn call(session: &str, namespace: &str, request: Request) -> Call {
-        Call { namespace: namespace.to_owned(), service: "chat".to_owned(), session: session.to_owned(), request }
+        Call {
+            protocol: 0,
+            namespace: namespace.to_owned(),
+            service: "chat".to_owned(),
+            session: session.to_owned(),
+            request,
+        }
     }
 
     #[tokio::test(start_paused = true)]
