@@ -154,3 +154,46 @@ async fn memberships_on_paired_sites_end_after_an_outage_and_the_release_waits_f
     ship.login("ann").await?.join(&ship.room("named"), "Ann").await?;
     Ok(())
 }
+
+#[tokio::test]
+async fn erasure_on_another_site_spares_a_moderator_who_had_the_same_nick_during_an_outage() -> Result<()> {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &fleet.sites;
+    let room = hub.room("ops");
+    let mut alice = hub.enter(&room).await?;
+    let leave = format!("<presence to='{room}/Duty' type='unavailable'/>");
+    let mut moderators = Vec::new();
+    for name in ["ann", "bob"] {
+        hub.ok(&format!("account add {name}")).await;
+        set_affiliation(&mut alice, &room, &format!("{name}@hq.lit"), "admin").await?;
+        let mut moderator = hub.login(name).await?;
+        moderator.join(&room, "Duty").await?;
+        let body = format!("Posted by {name}");
+        moderator.send_groupchat(&room, &format!("Hello from {name}")).await?;
+        alice.send_groupchat(&room, &body).await?;
+        let message = moderator.expect_body(&body).await?;
+        let id = message.get_child("stanza-id", ns::SID).and_then(|it| it.attr("id")).unwrap().to_owned();
+        moderator.send(&leave).await?;
+        moderator.skip_to("unavailable").await;
+        ship.wait_for("log ops", &body).await;
+        moderators.push((moderator, id, name));
+    }
+    fleet.cut(HUB, SHIP);
+    for (moderator, id, name) in &mut moderators {
+        moderator.join(&room, "Duty").await?;
+        let removal = format!("<retract xmlns='{}'/><reason>Reason of {name}</reason>", ns::RETRACT);
+        let request = format!("<moderate xmlns='{}' id='{id}'>{removal}</moderate>", ns::MODERATE);
+        moderator.ask("set", Some(&room), &request).await;
+        moderator.send(&leave).await?;
+        moderator.skip_to("unavailable").await;
+    }
+    // The ship then gets the moderations from the log, without the visits.
+    fleet.sites[SHIP].start().await;
+    fleet.heal(HUB, SHIP);
+    let [hub, ship] = &fleet.sites;
+    ship.wait_for("log ops --format json", "Reason of bob").await;
+    hub.ok("erase ann@hq.lit --yes").await;
+    let log = ship.wait_until("log ops --format json", |log| !log.contains("Reason of ann")).await;
+    assert!(log.contains("Reason of bob"), "{log}");
+    Ok(())
+}
