@@ -55,7 +55,7 @@ test("a ban on another site names the people, and quotes the reason unchanged", 
 
 test("refusals are worded in every language, and keep the node's text if they have no facts", (context) => {
   context.after(() => translate(english));
-  const samples = { unheard: "held", blocked: "members-only", "file-not-kept": "file-gone" };
+  const samples = { unheard: "held", blocked: "members-only", "file-not-kept": "file-in-other-room" };
   for (const [type, fact] of Object.entries(samples)) {
     const texts = [english, german, spanish, french].flatMap((language) => {
       translate(language);
