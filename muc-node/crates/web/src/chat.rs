@@ -37,7 +37,6 @@ pub(super) async fn credentials(Extension(site): CurrentSite, session: Option<Se
         return Err(Refusal::new(StatusCode::UNAUTHORIZED, "your session has ended: log in again"));
     };
     let name = account.display_name.as_ref().unwrap_or(&account.name);
-    let rooms = site.services().accounts.bookmarks(&account.name).await?;
     let push = subscriptions::describe(&site, &account, &token).await?;
     // A guest has no account on the other sites, and may not know them.
     let equal_sites =
@@ -51,10 +50,8 @@ pub(super) async fn credentials(Extension(site): CurrentSite, session: Option<Se
         "name": name,
         "nick": derive_nick(name).unwrap_or_else(|| name.clone()),
         "roomDomain": site.settings().service.domain,
-        "rooms": rooms,
         // A new account with the name of a deleted one must not inherit its cache.
         "accountId": format!("{}/{}", account.jid, account.created_at.0),
-        "guest": account.kind == AccountKind::Guest,
         "admin": account.may_administer(site.settings()),
         "invitedTo": account.room,
         "cache": !site.clients().browser_cache_disabled,

@@ -76,12 +76,18 @@ impl Dev {
     }
 }
 
+async fn first_bookmark(client: &mut DirectClient) -> String {
+    let request = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='urn:xmpp:bookmarks:1'/></pubsub>";
+    let response = client.iq("get", None, request).await.unwrap();
+    let mut items = response.children().flat_map(Element::children).flat_map(Element::children);
+    items.find_map(|item| item.attr("id")).expect("a bookmark").to_owned()
+}
+
 /// Logs in through the start page's guest form, and joins the room that the web client would open.
 async fn guest_in_lobby(site: SocketAddr, nick: &str) -> (DirectClient, String) {
     let joined = submit(site, "/guest", "", &format!("nick={nick}")).await;
-    let session = http(site, "GET /session", &[("Cookie", joined.cookie())], "").await.json();
-    let room = session["rooms"][0].as_str().unwrap_or_else(|| panic!("no room in {session}")).to_owned();
     let mut guest = connect_session(site, joined.cookie()).await;
+    let room = first_bookmark(&mut guest).await;
     guest.join(&room, nick).await.unwrap();
     (guest, room)
 }
@@ -175,7 +181,7 @@ async fn accounts_of_two_sites_administer_and_find_each_other() {
         let login = submit(site, "/login", "", &format!("username={name}&password=warren-demo")).await;
         let session = http(site, "GET /session", &[("Cookie", login.cookie())], "").await.json();
         assert!(session["admin"] == is_admin && session["conversations"] == true, "{session}");
-        assert!(session["rooms"].to_string().contains("lobby@"), "{session}");
+        assert!(first_bookmark(&mut connect_session(site, login.cookie()).await).await.starts_with("lobby@"));
     }
     let mut alice = connect_as(dev.sites[0], "alice@hq.localhost", "warren-demo").await.unwrap();
     let search = "<people xmlns='urn:warren:people:0' search='dave'/>";

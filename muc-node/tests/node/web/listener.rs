@@ -154,7 +154,7 @@ async fn guest_link_admits_a_guest_to_its_room() {
 
     let joined = submit(site.addr, path, "", "nick=Gus").await;
     let session = http(site.addr, "GET /session", &[("Cookie", joined.cookie())], "").await.json();
-    assert_eq!((&session["nick"], &session["rooms"][0]), (&"Gus".into(), &ROOM.into()));
+    assert_eq!((&session["nick"], &session["invitedTo"]), (&"Gus".into(), &ROOM.into()));
     connect_session(site.addr, joined.cookie()).await.join(ROOM, "Gus").await.unwrap();
     let again = http(site.addr, &format!("GET {path}"), &[("Cookie", joined.cookie())], "").await;
     assert_eq!(again.header("location"), "/chat");
