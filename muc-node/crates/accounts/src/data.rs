@@ -20,9 +20,7 @@ use super::credentials::is_valid;
 use super::online::Loaded;
 use super::pool::Pool;
 use super::queues::{Job, WRITE_COST};
-use super::{
-    Accounts, Error, Result, address, check_active, existing, guests, inbox, memberships, name_of, parse_name, people,
-};
+use super::{Accounts, Error, Result, address, check_active, existing, guests, inbox, memberships, name_of, people};
 
 const MAX_GUEST_DATA_BYTES: usize = 64 << 10;
 /// An anonymous guest's data is held in memory.
@@ -109,17 +107,6 @@ impl Accounts {
 }
 
 impl Accounts {
-    /// The rooms that bookmark themselves for an account.
-    pub async fn bookmarks(&self, username: &str) -> Result<Vec<BareJid>> {
-        let settings = self.settings().await?;
-        let name = parse_name(username, &settings.clients)?;
-        self.read(move |db| {
-            let row = existing(db, &name)?;
-            Ok(declared_bookmarks(db, &row, &settings)?.into_iter().map(|(room, _)| room).collect())
-        })
-        .await
-    }
-
     /// Starts following an account for a client that has just authenticated, and has `bind_timeout` to bind a session.
     pub(super) async fn watch(&self, account: &BareJid, credential: u64, bind_timeout: Duration) -> Result<()> {
         // Register first. A revocation is then seen either by this read or by the next poll.
