@@ -33,7 +33,7 @@ async fn kick_ends_a_membership_unless_the_user_is_the_last_owner() -> Result<()
 async fn ban_of_a_declared_member_of_an_open_room_outlasts_a_change_of_the_manifest() -> Result<()> {
     let mut site = Site::new("hq.lit").await;
     let entries = "[{jid: alice@hq.lit, affiliation: Owner}, {jid: ann@hq.lit, affiliation: Member}]";
-    let spec = |title| format!("config: {{title: {title}}}, affiliations: {{entries: {entries}}}");
+    let spec = |title| format!("title: {title}, affiliations: {{entries: {entries}}}");
     site.declare_room("open", &spec("Before"));
     site.start().await;
     set_affiliation(&mut site.enter(&site.room("open")).await?, &site.room("open"), "ann@hq.lit", "outcast").await?;
