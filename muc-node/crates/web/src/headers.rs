@@ -16,7 +16,7 @@ pub(crate) fn text(headers: &HeaderMap, name: HeaderName) -> &str {
 
 /// The type and subtype of a `Content-Type` header, in lower case.
 pub fn media_type(header: &str) -> Option<String> {
-    let media_type: Mime = header.parse().ok()?;
+    let media_type: Mime = header.split(';').next()?.trim().parse().ok()?;
     let essence = media_type.essence_str();
     (essence.len() <= MAX_MEDIA_TYPE_BYTES && !essence.ends_with('/')).then(|| essence.to_owned())
 }
@@ -89,6 +89,11 @@ pub fn forwarded_for(header: &str, peer: IpAddr, is_trusted: impl Fn(IpAddr) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn media_type_ignores_malformed_parameters() {
+        assert_eq!(media_type("Video/WebM ;codecs=vp8,opus").as_deref(), Some("video/webm"));
+    }
 
     #[test]
     fn only_trusted_proxies_can_name_the_client() {

@@ -105,7 +105,9 @@ pub(super) fn to_message(content_type: &str, body: &[u8], urgent: Option<&Urgent
 
 /// `curl -d` labels every body as a form, so the body decides unless it is declared to be plain text or multipart.
 fn extract(content_type: &str, body: &[u8], urgent: Option<&UrgentPosts>) -> Result<Message, Error> {
-    let media_type: Mime = match content_type {
+    // RFC 9110 section 5.6.6 allows white space around a semicolon, which `mime` refuses.
+    let content_type = content_type.split(';').map(str::trim).collect::<Vec<_>>().join(";");
+    let media_type: Mime = match content_type.as_str() {
         "" => mime::APPLICATION_WWW_FORM_URLENCODED,
         _ => content_type.parse().map_err(|error| Error::InvalidContentType(format!("{error}")))?,
     };

@@ -84,7 +84,7 @@ fn saved_file_gives_the_same_text_with_a_byte_order_mark_or_a_declared_charset()
         assert_eq!(text(&format!("{FORM}; charset=utf-16le"), &little[2..]), "é\n1");
     }
     assert_eq!(text(&format!("{FORM}; charset=ISO-8859-1"), b"text=%E9\xe9"), "éé");
-    assert_eq!(text("Text/Plain;Charset=\"windows-1251\"", b"\xe4\xe0"), "да");
+    assert_eq!(text("Text/Plain ;\tCharset=\"windows-1251\"", b"\xe4\xe0"), "да");
 }
 
 #[test]
