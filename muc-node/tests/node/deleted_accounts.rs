@@ -157,7 +157,11 @@ async fn memberships_on_paired_sites_end_after_an_outage_and_the_release_waits_f
 
 #[tokio::test]
 async fn erasure_on_another_site_spares_a_moderator_who_had_the_same_nick_during_an_outage() -> Result<()> {
-    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let mut fleet = Fleet::new(["hq.lit", "ship.lit"]).await;
+    let admins = "[{jid: ann@hq.lit, affiliation: Admin}, {jid: bob@hq.lit, affiliation: Admin}]";
+    fleet.sites[HUB].declare_room("ops", &format!("affiliations: {{entries: {admins}}}, {SHAREABLE}"));
+    fleet.start().await;
+    fleet.pair(HUB, SHIP, "--rooms ops").await;
     let [hub, ship] = &fleet.sites;
     let room = hub.room("ops");
     let mut alice = hub.enter(&room).await?;
@@ -165,7 +169,6 @@ async fn erasure_on_another_site_spares_a_moderator_who_had_the_same_nick_during
     let mut moderators = Vec::new();
     for name in ["ann", "bob"] {
         hub.ok(&format!("account add {name}")).await;
-        set_affiliation(&mut alice, &room, &format!("{name}@hq.lit"), "admin").await?;
         let mut moderator = hub.login(name).await?;
         moderator.join(&room, "Duty").await?;
         let body = format!("Posted by {name}");
