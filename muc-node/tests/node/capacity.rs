@@ -260,23 +260,44 @@ async fn restart_renews_no_share() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
-async fn messages_of_a_peer_wait_until_the_store_has_space() -> Result<()> {
-    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
-    let [hub, ship] = &mut fleet.sites;
-    let mut alice = hub.say("before").await;
-    ship.expect_once("ops", &["before"]).await;
-    let db = Connection::open(ship.path("rooms.db"))?;
+/// Sets the limit at which a running site's store is filled to `percent`, and returns that setting.
+async fn fill(site: &Site, percent: u32) -> Result<String> {
+    let db = Connection::open(site.path("rooms.db"))?;
     db.execute_batch("CREATE TABLE ballast (x BLOB); INSERT INTO ballast VALUES (zeroblob(10000000))")?;
     let used = db.query_row(
         "SELECT (page_count - freelist_count) * page_size FROM pragma_page_count, pragma_freelist_count, pragma_page_size",
         [],
         |row| row.get::<_, u32>(0),
     )?;
-    // The store is then at 91 %.
-    let limit = format!("storeBytes: {}", used / 91 * 100);
-    ship.add_to_service(&format!("  limits: {{{limit}}}"));
+    let limit = format!("storeBytes: {}", used / percent * 100);
+    site.add_to_service(&format!("  limits: {{{limit}}}"));
+    site.ok("reload").await;
+    site.wait_for_finding("status", "StoreFull").await;
+    Ok(limit)
+}
+
+#[tokio::test]
+async fn presence_of_a_peer_waits_instead_of_taking_the_reserve() -> Result<()> {
+    let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &fleet.sites;
+    let limit = fill(ship, 97).await?;
+    let mut alice = hub.login("alice").await?;
+    alice.join(OPS, "Latecomer").await?;
+    tokio::time::sleep(Duration::from_secs(3)).await;
+    assert!(!ship.ok("occupants ops").await.contains("Latecomer"));
+    ship.edit(SERVICE_FILE, &limit, "storeBytes: 1Gi");
     ship.ok("reload").await;
+    ship.wait_for("occupants ops", "Latecomer").await;
+    Ok(())
+}
+
+#[tokio::test]
+async fn messages_of_a_peer_wait_until_the_store_has_space() -> Result<()> {
+    let mut fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let [hub, ship] = &mut fleet.sites;
+    let mut alice = hub.say("before").await;
+    ship.expect_once("ops", &["before"]).await;
+    let limit = fill(ship, 91).await?;
     ship.wait_for_finding("status", "those of peers wait").await;
     for body in ["one", "two"] {
         send(&mut alice, OPS, body, &format!("<body>{body}</body>")).await?;

@@ -75,18 +75,18 @@ impl Claim {
         let bytes = stanza.content.bytes().len();
         let extensions = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()).unwrap_or_default();
         let is_repeated = extensions.has_ns(ns::WARREN_FMUC);
-        let is_presence = stanza.head.type_ == PresenceType::Available;
-        // A presence outside the sequence starts a sync, without which no alert arrives.
-        if is_presence && is_repeated && !extensions.has("s", ns::WARREN_FMUC) {
-            return None;
+        if stanza.head.type_ == PresenceType::Available {
+            // Alerts need a sync, and a sync needs its presences, so those get no share. Old visits expire by themselves.
+            let starts_sync = is_repeated && !extensions.has("s", ns::WARREN_FMUC);
+            let claim = Self { party: None, purpose: Purpose::Upkeep, level: Level::Alerts, bytes, is_repeated };
+            return (!starts_sync).then_some(claim);
         }
-        if stanza.head.type_ != MessageType::Groupchat && !is_presence {
+        if stanza.head.type_ != MessageType::Groupchat {
             let is_bulk = bytes > MAX_SIGNAL_BYTES && is_file_transfer(stanza);
             let claim = Self { party: None, purpose: Purpose::Chat, level: Level::Shares, bytes, is_repeated: true };
             return is_bulk.then_some(claim);
         }
-        // Anybody on the peer's site can join again and again, which must not use up the share for deletions.
-        let purpose = if is_presence { Purpose::Chat } else { Purpose::of(stanza)? };
+        let purpose = Purpose::of(stanza)?;
         // Other software cannot wait, so its messages are taken for as long as any are.
         let party = is_repeated.then(|| Party::Peer(domain.into()));
         let level = if is_repeated && purpose == Purpose::Chat { Level::Users } else { Level::Alerts };
