@@ -92,12 +92,17 @@ fn earlier_version_is_dropped_only_after_every_object_is_rewritten_unchanged() {
         // The current schemas refuse these two objects.
         world.apply(&alpha(room("long", &json!({"config": {"history": {"maxMessages": 1000}}})))).await?;
         let inbound = json!({"domain": "talk.lit", "vouch": {"any": true}, "direction": "Inbound"});
-        world.apply(&alpha(object("FederationPeer", "inbound", inbound))).await?;
+        let inbound = alpha(object("FederationPeer", "inbound", inbound));
+        // Only the first release admitted that value.
+        let direction = "/spec/versions/1/schema/openAPIV3Schema/properties/spec/properties/direction";
+        let patch = json!([{"op": "remove", "path": format!("{direction}/x-kubernetes-validations")}]);
+        kubectl.run(&["patch", "crd", KINDS[1], "--type=json", "-p", &patch.to_string()]).await?;
+        eventually("the peer is admitted", async || world.apply(&inbound).await).await?;
         create_held_room(&world).await?;
         create_held_room(&other).await?;
 
         stop_after(world.operator("old-crds", true)?, "does not store warren.chat/v1").await?;
-        kubectl.run(&["apply", "--server-side", "-f", CRDS]).await?;
+        kubectl.run(&["apply", "--server-side", "--force-conflicts", "-f", CRDS]).await?;
         let unmigrated = [held_version(&world).await?, held_version(&other).await?];
         let before = declarations(&world).await?;
         ensure!(before.iter().any(|object| object["spec"]["direction"] == "Inbound"), "{before:#?}");
