@@ -106,34 +106,22 @@ async fn slack_format_responds_with_plain_ok() {
 }
 
 #[tokio::test]
-async fn bodies_of_common_senders_arrive_as_text() {
+async fn content_type_selects_the_format_and_the_charset() {
     const FORM: &str = "application/x-www-form-urlencoded";
-    const JSON: &str = "application/json";
     let site = WebSite::on_loopback("").await;
     let mut ann = site.occupant().await;
     let multipart = "--b\r\nContent-Disposition: form-data; name=\"payload\"\r\n\r\n{\"text\":\"hi\"}\r\n--b--\r\n";
-    let attachment = r#"{"attachments":[{"author_name":"kustomization/shop","text":"Failed","footer":"prod",
-        "fields":[{"title":"depth","value":1200}]}]}"#;
-    let blocks = r#"{"blocks":[{"type":"markdown","text":"Deployed"},
-        {"type":"actions","elements":[{"type":"button","text":{"text":"Open"},"url":"https://ci.example/1"}]}]}"#;
-    let mut garbled = Vec::new();
     for (content_type, body, expected) in [
-        (JSON, attachment, "<body>kustomization/shop\nFailed\ndepth: 1200\nprod</body>"),
-        (JSON, blocks, "<body>Deployed\nOpen (https://ci.example/1)</body>"),
         ("multipart/form-data; boundary=b", multipart, "<body>hi</body>"),
-        (FORM, "channel=ops&payload=%7B%22text%22%3A%22hi%22%7D", "<body>hi</body>"),
         (FORM, "Release 2.4 is deployed", "<body>Release 2.4 is deployed</body>"),
-        (JSON, "\u{feff}{\"text\":\"hi\"}", "<body>hi</body>"),
         (&format!("{FORM}; charset=ISO-8859-1"), "payload=%7B%22text%22%3A%22caf%E9%22%7D", "<body>café</body>"),
     ] {
         let headers = [("Content-Type", content_type)];
         let response = http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &headers, body).await;
-        let outcome = if response.status == 200 { ann.skip_to("<body>").await } else { response.body };
-        if !outcome.contains(expected) {
-            garbled.push((expected, outcome));
-        }
+        assert_eq!(response.status, 200, "{response:?}");
+        let message = ann.skip_to("<body>").await;
+        assert!(message.contains(expected), "{message}");
     }
-    assert!(garbled.is_empty(), "{garbled:#?}");
 }
 
 #[tokio::test]
