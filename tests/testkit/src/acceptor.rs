@@ -2,7 +2,7 @@
 //! `muc-node`.
 //!
 //! [`Acceptor::accept`] completes the handshake of one connection. Call it again when the node reconnects. The node's
-//! stanzas are read into an inbox immediately. By default the mock handles pings as real servers would: a ping to a
+//! stanzas are read into an inbox immediately. The mock handles pings as real servers would: a ping to a
 //! bare domain gets a result, and a ping from the node to itself is routed back.
 
 use std::net::SocketAddr;
@@ -23,7 +23,6 @@ const STREAM_ID: &str = "c0ffee";
 pub struct Acceptor {
     listener: TcpListener,
     secret: String,
-    answer_pings: bool,
 }
 
 impl Acceptor {
@@ -41,14 +40,7 @@ impl Acceptor {
     /// Fails if the address is in use.
     pub async fn bind_to(addr: SocketAddr, secret: &str) -> Result<Self> {
         let listener = TcpListener::bind(addr).await.with_context(|| format!("{addr}"))?;
-        Ok(Self { listener, secret: secret.to_owned(), answer_pings: true })
-    }
-
-    /// Disables the automatic responses to pings.
-    #[must_use]
-    pub fn ignore_pings(mut self) -> Self {
-        self.answer_pings = false;
-        self
+        Ok(Self { listener, secret: secret.to_owned() })
     }
 
     /// The listening address.
@@ -85,7 +77,7 @@ impl Acceptor {
     pub async fn accept(&self, deadline: Duration) -> Result<Link> {
         let mut reader = Reader::default();
         let (socket, domain) = self.handshake(&mut reader, deadline).await?;
-        Ok(Link::start(socket, reader, domain, self.answer_pings))
+        Ok(Link::start(socket, reader, domain, true))
     }
 
     /// Returns the next connection and the domain that the component authenticated as.

@@ -63,7 +63,6 @@ pub struct Config {
     manifests: Vec<(&'static str, String)>,
     shared: Option<SharedStore>,
     host: Option<Host>,
-    binary: Option<&'static str>,
     flags: Vec<OsString>,
     errors: Vec<String>,
 }
@@ -127,7 +126,6 @@ impl Node {
             manifests,
             shared: None,
             host: None,
-            binary: None,
             flags,
             errors: Vec::new(),
         };

@@ -43,7 +43,7 @@ pub struct DirectConfig {
     pub store: Option<(String, String)>,
     /// Further flags of `serve`.
     pub args: Vec<OsString>,
-    /// Further environment variables. Unlike a flag, an earlier release ignores one that it does not know.
+    /// Further environment variables.
     pub env: Vec<(&'static str, OsString)>,
     /// The time allowed for the first start.
     pub ready_timeout: Duration,

@@ -39,16 +39,6 @@ impl Config {
         }
     }
 
-    /// Runs another `muc-node`, such as that of an earlier release. The manifests get the API version that it knows.
-    #[must_use]
-    pub fn binary(mut self, path: &'static str) -> Self {
-        for (_, text) in &mut self.manifests {
-            *text = text.replace("warren.chat/v1\n", "warren.chat/v1alpha1\n");
-        }
-        self.binary = Some(path);
-        self
-    }
-
     /// Adds a manifest file.
     #[must_use]
     pub fn with(mut self, file: &'static str, text: String) -> Self {
@@ -190,7 +180,7 @@ impl Config {
 
     fn serve(&self) -> Result<Serve> {
         let serve = Serve::new(&self.store_url()).path("manifests", self.manifest_dir());
-        let serve = serve.binary(self.binary).on(self.host.as_ref()).env(&[("WARREN_HTTP", "off".into())]);
+        let serve = serve.on(self.host.as_ref()).env(&[("WARREN_HTTP", "off".into())]);
         let mut serve = self.flags.iter().fold(serve, |serve, flag| serve.args([flag]));
         if let Some(addr) = self.s2s {
             serve = serve.flag("s2s", addr);

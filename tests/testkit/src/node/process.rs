@@ -50,12 +50,6 @@ impl NodeProcess {
         self.wait_until_ready().await
     }
 
-    /// Like [`Self::start_again`], with another `muc-node` from now on.
-    pub async fn start_again_with(&mut self, binary: &'static str) -> Result<()> {
-        self.serve = self.serve.clone().binary(binary);
-        self.start_again().await
-    }
-
     pub async fn wait_until_ready(&mut self) -> Result<()> {
         let timeout = self.serve.ready_timeout;
         let end = Instant::now() + timeout;
