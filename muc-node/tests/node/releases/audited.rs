@@ -1,15 +1,12 @@
 //! The checks of the stores of a hub and a ship that have audited their archives. `tests/releases/README.md` describes
 //! `audited.json`.
 
-use std::fs;
-
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use warren_test_postgres::Server;
-use warren_testkit::site::{Fleet, HUB, Site};
+use warren_testkit::site::{Fleet, HUB};
 
-use super::fixture::{is_of_last_release, load_dump, root};
-use super::paired::{check_logs, texts, user};
+use super::paired::{check_logs, restore_pair, texts, user};
 use super::upgraded::text;
 use crate::web::client::http;
 
@@ -26,26 +23,9 @@ pub struct AuditedFixture {
 impl AuditedFixture {
     pub async fn check(name: &str) -> Result<()> {
         println!("{name}");
-        Self::restore(name).await?.run_checks().await
-    }
-
-    async fn restore(name: &str) -> Result<Self> {
-        let read = |file: &str| fs::read_to_string(root().join(name).join(file));
-        let expected: Value = serde_json::from_str(&read("audited.json")?)?;
-        let mut fleet = Fleet::of([Site::empty("base.fleet.example").await, Site::empty("camp.fleet.example").await]);
-        fleet.cut(HUB, SHIP);
-        let port = fleet.links[&(SHIP, HUB)].port();
-        for site in &mut fleet.sites {
-            let manifests = read(&format!("{}.yaml", site.name()))?.replace("http://127.0.0.1:5280", &site.url(""));
-            site.write("site.yaml", &manifests.replace("port: 5269", &format!("port: {port}")));
-            let dump = read(&format!("{}.sql", site.name()))?.replace("\"port\":5269", &format!("\"port\":{port}"));
-            site.store = load_dump(name, &dump, &site.path("rooms.db"));
-            text(&expected["password"]).clone_into(&mut site.password);
-        }
-        if is_of_last_release(name) {
-            check_logs(&fleet.sites, &expected["log"]).await.context("before the migration")?;
-        }
-        Ok(Self { expected, fleet })
+        let (expected, fleet) =
+            restore_pair(name, "audited.json", ["base.fleet.example", "camp.fleet.example"]).await?;
+        Self { expected, fleet }.run_checks().await
     }
 
     async fn run_checks(&mut self) -> Result<()> {

@@ -39,9 +39,10 @@ pub fn directories(kind: &str, is_selected: impl Fn(&str) -> bool) -> Vec<String
     names
 }
 
-/// Whether the fixture `name` is from the last release, whose stores read-only commands open without a migration.
-pub fn is_of_last_release(name: &str) -> bool {
-    name.starts_with("1f3afb71/")
+/// Whether the stores of the fixture `name` have the last release's schema, which read-only commands open without a
+/// migration. Its predecessor has the same one on SQLite.
+pub fn has_last_schema(name: &str) -> bool {
+    name.starts_with("1f3afb71/") || name.starts_with("0bb0108a/") && name.contains("sqlite")
 }
 
 /// Whether a release is 0ec4aad4 or a later one.

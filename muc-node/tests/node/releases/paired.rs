@@ -13,7 +13,7 @@ use warren_testkit::direct::files::{self, WebLogin};
 use warren_testkit::direct::read_archive;
 use warren_testkit::site::{Fleet, HUB, Site};
 
-use super::fixture::{is_of_last_release, load_dump, root};
+use super::fixture::{has_last_schema, load_dump, root};
 use super::upgraded::text;
 use crate::accounts::expect_text;
 use crate::common::LONG_TIMEOUT;
@@ -49,21 +49,7 @@ impl PairedFixture {
     }
 
     async fn restore(name: &str) -> Result<Self> {
-        let read = |file: &str| fs::read_to_string(root().join(name).join(file));
-        let expected: Value = serde_json::from_str(&read("paired.json")?)?;
-        let mut fleet = Fleet::of([Site::empty("hq.fleet.example").await, Site::empty("ship.fleet.example").await]);
-        fleet.cut(HUB, SHIP);
-        let port = fleet.links[&(SHIP, HUB)].port();
-        for (site, recorded_url) in fleet.sites.iter_mut().zip(["http://127.0.0.1:5280", "http://127.0.0.1:5281"]) {
-            let manifests = read(&format!("{}.yaml", site.name()))?.replace(recorded_url, &site.url(""));
-            site.write("site.yaml", &manifests.replace("port: 5269", &format!("port: {port}")));
-            let dump = read(&format!("{}.sql", site.name()))?.replace("\"port\":5269", &format!("\"port\":{port}"));
-            site.store = load_dump(name, &dump, &site.path("rooms.db"));
-            text(&expected["password"]).clone_into(&mut site.password);
-        }
-        if is_of_last_release(name) {
-            check_logs(&fleet.sites, &expected["log"]).await.context("before the migration")?;
-        }
+        let (expected, fleet) = restore_pair(name, "paired.json", ["hq.fleet.example", "ship.fleet.example"]).await?;
         Ok(Self { expected, fleet })
     }
 
@@ -221,6 +207,27 @@ impl PairedFixture {
         expect_text(&mut invitee, &format!("invites you to the room {room}")).await?;
         invitee.join(room, "Invitee").await.map(drop)
     }
+}
+
+/// Loads a hub and its ship, whose link is cut. Also returns the fixture's file `expectations`.
+pub async fn restore_pair(name: &str, expectations: &str, [hub, ship]: [&'static str; 2]) -> Result<(Value, Fleet<2>)> {
+    let read = |file: &str| fs::read_to_string(root().join(name).join(file));
+    let expected: Value = serde_json::from_str(&read(expectations)?)?;
+    let mut fleet = Fleet::of([Site::empty(hub).await, Site::empty(ship).await]);
+    fleet.cut(HUB, SHIP);
+    let port = fleet.links[&(SHIP, HUB)].port();
+    for site in &mut fleet.sites {
+        let manifests = read(&format!("{}.yaml", site.name()))?.replace("127.0.0.1:5281", "127.0.0.1:5280");
+        let manifests = manifests.replace("http://127.0.0.1:5280", &site.url(""));
+        site.write("site.yaml", &manifests.replace("port: 5269", &format!("port: {port}")));
+        let dump = read(&format!("{}.sql", site.name()))?.replace("\"port\":5269", &format!("\"port\":{port}"));
+        site.store = load_dump(name, &dump, &site.path("rooms.db"));
+        text(&expected["password"]).clone_into(&mut site.password);
+    }
+    if has_last_schema(name) {
+        check_logs(&fleet.sites, &expected["log"]).await.context("before the migration")?;
+    }
+    Ok((expected, fleet))
 }
 
 /// Moves the SQLite stores of stopped sites to PostgreSQL with `copy-store`.

@@ -14,7 +14,7 @@ use warren_testkit::push::PushService;
 use warren_testkit::site::{Fleet, HUB, Site};
 use warren_xmpp::ns;
 
-use super::fixture::{is_of_last_release, load_dump, root};
+use super::fixture::{has_last_schema, load_dump, root};
 use super::network::descendant;
 use super::paired::{check_logs, copy_to_postgres, object, texts, user};
 use super::upgraded::text;
@@ -67,7 +67,7 @@ impl PeopleFixture {
             site.env.push(("NO_PROXY", "*".into()));
             text(&expected["password"]).clone_into(&mut site.password);
         }
-        if is_of_last_release(name) {
+        if has_last_schema(name) {
             check_logs(&fleet.sites, &expected["log"]).await.context("before the migration")?;
         }
         Ok(Self { name: name.to_owned(), expected, fleet, ntfy })

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use warren_testkit::peers::xml::{body_of, notice_type};
 
 use super::clients::Clients;
-use super::fixture::{Fixture, Restored, is_of_last_release};
+use super::fixture::{Fixture, Restored, has_last_schema};
 use super::network::{Network, body, descendant, owner_of, site_of};
 use crate::common::{NodeProcess, retry, run};
 
@@ -32,7 +32,7 @@ pub async fn check_all(fixtures: Vec<Fixture>) {
 /// Upgrades both sites and checks that their data, ids and access rules are preserved.
 async fn check(fixture: Fixture) {
     let sites = restore(&fixture).await;
-    if is_of_last_release(&fixture.name) {
+    if has_last_schema(&fixture.name) {
         check_read_only_commands(&fixture, &sites).await;
     } else {
         check_read_only_commands_are_refused(&fixture, &sites[0]).await;
