@@ -27,6 +27,11 @@ pub trait Record: Serialize + DeserializeOwned {
         })
     }
 
+    /// Decodes a record of which a room has at most one.
+    fn restore_one(rows: &[RecordRow]) -> Option<Self> {
+        Self::restore(rows).next().map(|(_, record)| record)
+    }
+
     fn save(&self, address: &BareJid, outbox: &mut impl Writer) {
         outbox.persist(self.to_row(address));
     }

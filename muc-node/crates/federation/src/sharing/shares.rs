@@ -111,7 +111,7 @@ impl Record for Shares {
 
 impl Shares {
     pub fn from_records(rows: &[RecordRow]) -> Self {
-        Self::restore(rows).next().map(|(_, shares)| shares).unwrap_or_default()
+        Self::restore_one(rows).unwrap_or_default()
     }
 
     pub fn active_source(&self) -> Option<&Source> {

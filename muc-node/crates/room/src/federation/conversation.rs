@@ -173,7 +173,7 @@ pub(super) struct ConversationState {
 
 impl ConversationState {
     pub(super) fn restore(rows: &[RecordRow]) -> Option<Box<Self>> {
-        let state = CopyState::restore(rows).next()?.1;
+        let state = CopyState::restore_one(rows)?;
         Some(Box::new(Self { stored: state.clone(), state, ..Self::default() }))
     }
 

@@ -7,7 +7,7 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_federation::access::{Access, Period, Present, Role};
 use warren_federation::{CLOCK_TOLERANCE, MAX_CLOCK_SKEW, Record, Site, is_gone};
-use warren_model::{Epoch, RecordRow, Seq, UnixMs};
+use warren_model::{Epoch, Seq, UnixMs};
 
 use crate::state::{Outbox, RoomInfo, RoomLog};
 
@@ -74,10 +74,6 @@ impl Record for Lineage {
 }
 
 impl Lineage {
-    pub(super) fn from_records(rows: &[RecordRow]) -> Self {
-        Self::restore(rows).next().map(|(_, lineage)| lineage).unwrap_or_default()
-    }
-
     /// Passes the sites with which the room is shared now to [`Access::update`].
     pub(super) fn update_access(
         &mut self,

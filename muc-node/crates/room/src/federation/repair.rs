@@ -126,8 +126,8 @@ pub(super) struct Repairs {
 
 impl Repairs {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
-        let announcer = Announcer::restore(rows).next().map(|(_, announcer)| announcer).unwrap_or_default();
-        Self { pulls: Pull::from_records(rows), announcer, audits: Audits::restore(rows), ..Self::default() }
+        let announcer = Announcer::restore_one(rows).unwrap_or_default();
+        Self { pulls: Pull::restore(rows).collect(), announcer, audits: Audits::restore(rows), ..Self::default() }
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {

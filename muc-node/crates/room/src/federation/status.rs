@@ -127,7 +127,7 @@ impl DeliveryStatus {
         for (peer, answers) in Answers::restore(rows) {
             peers.entry(peer).or_default().answers = answers;
         }
-        let refusals = Refusals::restore(rows).next().map(|(_, refusals)| refusals).unwrap_or_default();
+        let refusals = Refusals::restore_one(rows).unwrap_or_default();
         Self { peers, refusals, ..Self::default() }
     }
 

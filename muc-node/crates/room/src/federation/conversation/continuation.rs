@@ -115,7 +115,7 @@ fn hosts_users(peer: &str, users: &str, site: &Site) -> bool {
 
 /// See [`crate::holding`].
 pub(in crate::federation) fn holding(rows: &RoomRows, site: &Site, asker: &str) -> Option<Holding> {
-    let mut state = CopyState::restore(&rows.records).next()?.1;
+    let mut state = CopyState::restore_one(&rows.records)?;
     let members = pair(rows.affiliations.iter().filter(|row| row.value >= Affiliation::Member).map(|row| &row.jid))?;
     state.reroute(&rows.room.jid, &members, site);
     let side =

@@ -91,7 +91,7 @@ enum Incoming {
 impl Audits {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
         let peers = Ledger::restore(rows).map(|(peer, ledger)| (peer, Audit { ledger, ..Audit::default() }));
-        Self { peers: peers.collect(), holes: Holes::from_records(rows), ..Self::default() }
+        Self { peers: peers.collect(), holes: Holes::restore_one(rows).unwrap_or_default(), ..Self::default() }
     }
 
     pub(super) fn wake_at(&mut self, time: Duration) {

@@ -9,7 +9,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use warren_federation::Record;
 use warren_model::query::Trimmed;
-use warren_model::{LogKind, LogRow, Query, RecordRow, Seq, UnixMs};
+use warren_model::{LogKind, LogRow, Query, Seq, UnixMs};
 
 use super::index::PAGE_ROWS;
 use super::{Purpose, Repair};
@@ -47,10 +47,6 @@ impl Record for Holes {
 }
 
 impl Holes {
-    pub(super) fn from_records(rows: &[RecordRow]) -> Self {
-        Self::restore(rows).next().map(|(_, holes)| holes).unwrap_or_default()
-    }
-
     pub(super) fn is_scanning(&self) -> bool {
         self.scan.is_some()
     }

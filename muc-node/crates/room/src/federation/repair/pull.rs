@@ -1,6 +1,5 @@
 //! What a room still wants from one source, and what it reports to the site's recovery.
 
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::BareJid;
@@ -9,7 +8,7 @@ use warren_federation::archive::{Allowance, Key, Missing, Range, Signal};
 use warren_federation::{Record, Site, Version};
 use warren_model::files::{FileQuery, FileRow, FileState};
 use warren_model::recovery::RoomProgress;
-use warren_model::{PeeringState, Query, RecordRow, Seq, UnixMs};
+use warren_model::{PeeringState, Query, Seq, UnixMs};
 
 use super::{Gate, Purpose, Repair, Repairs, Session};
 use crate::federation::Peering;
@@ -67,10 +66,6 @@ pub(super) struct Report {
 }
 
 impl Pull {
-    pub(super) fn from_records(rows: &[RecordRow]) -> BTreeMap<BareJid, Self> {
-        Self::restore(rows).collect()
-    }
-
     pub(super) fn is_busy(&self) -> bool {
         self.wanted.is_some() || self.audited.is_some()
     }

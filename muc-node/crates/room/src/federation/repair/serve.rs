@@ -82,7 +82,6 @@ impl Repair<'_> {
                 job.waiting_since.get_or_insert(self.now.mono);
             }
             if let Some(response) = response {
-                // Only the first response has the time, so that the pieces of repeated pages fit together.
                 self.send_archive_signal(&job.peer, &Signal::Response(job.number, response));
             }
             if is_open {

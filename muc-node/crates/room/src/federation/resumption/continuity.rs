@@ -11,7 +11,7 @@ use std::time::Duration;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_federation::{Gap, GapCause, GapDirection, Record, Resumed};
-use warren_model::{RecordRow, UnixMs};
+use warren_model::UnixMs;
 
 use super::{Positions, Resumption, ResumptionSender};
 use crate::federation::lineage::Located;
@@ -44,10 +44,6 @@ impl Record for Continuity {
 }
 
 impl Continuity {
-    pub(in crate::federation) fn from_records(rows: &[RecordRow]) -> Self {
-        Self::restore(rows).next().map(|(_, continuity)| continuity).unwrap_or_default()
-    }
-
     pub(in crate::federation) fn has_hole(&self) -> bool {
         self.hole.is_some()
     }

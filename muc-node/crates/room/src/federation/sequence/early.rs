@@ -63,7 +63,7 @@ pub(in crate::federation) struct Overtaking {
 impl Overtaking {
     pub(in crate::federation) fn restore(records: &[RecordRow]) -> Self {
         Self {
-            durable: Durable::restore(records).next().map(|(_, durable)| durable).unwrap_or_default(),
+            durable: Durable::restore_one(records).unwrap_or_default(),
             candidates: Candidates::restore(records),
             acknowledgements: Acknowledgements::restore(records),
             arrivals: Arrivals::restore(records),

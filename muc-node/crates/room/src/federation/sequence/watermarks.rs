@@ -34,7 +34,7 @@ impl Record for Watermarks {
 
 impl Watermarks {
     pub(in crate::federation) fn from_records(rows: &[RecordRow], messages: &[Arc<DecodedRow>]) -> Self {
-        let mut watermarks = Self::restore(rows).next().map(|(_, watermarks)| watermarks).unwrap_or_default();
+        let mut watermarks = Self::restore_one(rows).unwrap_or_default();
         for logged in messages {
             watermarks.advance(logged);
         }

@@ -99,7 +99,7 @@ impl Informed {
 
 impl Disclosure {
     pub(in crate::federation) fn restore(rows: &[RecordRow]) -> Self {
-        let informed = Informed::restore(rows).next().map(|(_, informed)| informed);
+        let informed = Informed::restore_one(rows);
         Self { informed: informed.unwrap_or_default(), ..Self::default() }
     }
 

@@ -109,8 +109,8 @@ pub(super) struct StateRecovery {
 impl StateRecovery {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
         Self {
-            identity: Identity::restore(rows).next().map(|(_, it)| it).unwrap_or_default(),
-            journal: Journal::restore(rows).next().map(|(_, it)| it).unwrap_or_default(),
+            identity: Identity::restore_one(rows).unwrap_or_default(),
+            journal: Journal::restore_one(rows).unwrap_or_default(),
             reports: CopyReport::restore(rows).collect(),
             requests: BTreeMap::new(),
         }

@@ -158,7 +158,7 @@ pub fn request_rows(rows: &RoomRows, erasure: &Erasure, is_known: bool, now: Uni
     let user = erasure.user();
     let room = &rows.room.jid;
     let earlier = stored_task(room, &rows.records, user);
-    let conversation = CopyState::restore(&rows.records).next().map(|(_, state)| state).unwrap_or_default();
+    let conversation = CopyState::restore_one(&rows.records).unwrap_or_default();
     let is_shared = !rows.peerings.is_empty() || conversation.history_copies().next().is_some();
     if !is_shared || !needs_request(room, earlier.as_ref(), is_known) {
         return Vec::new();

@@ -50,7 +50,7 @@ pub(super) struct Digest {
 
 impl Digest {
     pub(super) fn restore(rows: &[RecordRow]) -> Self {
-        Self { news: News::restore(rows).next().map(|(_, news)| news).unwrap_or_default(), ..Self::default() }
+        Self { news: News::restore_one(rows).unwrap_or_default(), ..Self::default() }
     }
 
     pub(super) fn is_empty(&self) -> bool {
