@@ -76,10 +76,13 @@ impl Claim {
         let extensions = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()).unwrap_or_default();
         let is_repeated = extensions.has_ns(ns::WARREN_FMUC);
         if stanza.head.type_ == PresenceType::Available {
+            // A Warren peer's presence outside the sequence starts a sync, or acknowledges.
+            let session = extensions.find("presence-session", ns::PRESENCE_SESSION);
+            if is_repeated && session.is_none_or(|session| session.attr("id").is_none()) {
+                return None;
+            }
             // Alerts need a sync, and a sync needs its presences, so those get no share. Old visits expire by themselves.
-            let starts_sync = is_repeated && !extensions.has("s", ns::WARREN_FMUC);
-            let claim = Self { party: None, purpose: Purpose::Upkeep, level: Level::Alerts, bytes, is_repeated };
-            return (!starts_sync).then_some(claim);
+            return Some(Self { party: None, purpose: Purpose::Upkeep, level: Level::Alerts, bytes, is_repeated });
         }
         if stanza.head.type_ != MessageType::Groupchat {
             let is_bulk = bytes > MAX_SIGNAL_BYTES && is_file_transfer(stanza);
