@@ -1,7 +1,8 @@
 //! Ties a guest link to one room, so that it never opens a later room at the same address.
 //!
 //! A link holds the id of its room, and the room admits only the guests of that id. A declared room has no id until its
-//! first use, so its link is bound later. Each poll of the store binds the links without an id, and ends those whose room has ended.
+//! first use, so its link is bound later. Each poll of the store binds the links without an id, and ends those
+//! whose room has ended.
 
 use std::collections::{BTreeMap, HashMap};
 

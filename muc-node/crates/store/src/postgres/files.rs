@@ -5,8 +5,8 @@ use super::session::Call;
 use crate::StoreError;
 use crate::files::Connection;
 
-/// The migration step. Most files are compressed
-/// already, so `EXTERNAL` spares the server the attempt. The key avoids `gen_random_uuid`, which needs version 13.
+/// The migration step. Most files are compressed already, so `EXTERNAL` spares the server the attempt. The key
+/// avoids `gen_random_uuid`, which needs version 13.
 ///
 /// Only deletions trigger a vacuum of the data. A vacuum after inserts would write each page again for its hint bits,
 /// and commits would stall while the next checkpoint syncs those pages.

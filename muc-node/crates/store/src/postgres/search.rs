@@ -14,8 +14,8 @@ use crate::search::{Connection, Dialect};
 use crate::sql::read::decode_first;
 use crate::sql::{Columns, Statement};
 
-/// The migration step. `fastupdate` is off, because every
-/// lookup would scan the pending list. Hashes do not compress, and storing them out of line keeps the heap small.
+/// The migration step. `fastupdate` is off, because every lookup would scan the pending list. Hashes do not compress,
+/// and storing them out of line keeps the heap small.
 pub const TABLES: &str = "
 CREATE TABLE IF NOT EXISTS search_block (
     room int8 NOT NULL,

@@ -5,8 +5,8 @@
 //! returns every message of a block without postings, and every message after the room's last block.
 //!
 //! Triggers on the log mark a block as `stale` and drop its postings when one of its entries is replaced or deleted.
-//! A block is `outdated` if a migration has marked it, because its terms lack prefixes. It counts as one without postings until the
-//! indexer has replaced it.
+//! A block is `outdated` if a migration has marked it, because its terms lack prefixes. It counts as one without
+//! postings until the indexer has replaced it.
 
 mod block;
 mod index;
