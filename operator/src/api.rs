@@ -23,7 +23,22 @@ use crate::lease::Leadership;
 use crate::metrics::Metrics;
 
 /// The timeout of one request to the API server.
-pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A kind of object that belongs to a namespace.
+pub trait Namespaced:
+    Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + Debug + 'static
+{
+}
+impl<K> Namespaced for K where
+    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()> + Clone + DeserializeOwned + Debug + 'static
+{
+}
+
+/// Sends a request with a timeout.
+pub(crate) async fn send<T>(request: impl Future<Output = Result<T, kube::Error>>) -> Result<T, WriteError> {
+    Ok(timeout(REQUEST_TIMEOUT, request).await.map_err(|_| WriteError::Timeout)??)
+}
 
 /// The reason why a request failed or was not sent.
 #[derive(Debug, thiserror::Error)]
@@ -143,17 +158,10 @@ impl Writer {
             return Err(WriteError::NotLeader);
         }
         self.metrics.record_write(what);
-        match timeout(REQUEST_TIMEOUT, write).await {
-            Ok(response) => Ok(response?),
-            Err(_) => Err(WriteError::Timeout),
-        }
+        send(write).await
     }
 
-    fn api<K>(&self, namespace: &str) -> Api<K>
-    where
-        K: Resource<Scope = NamespaceResourceScope>,
-        K::DynamicType: Default,
-    {
+    fn api<K: Namespaced>(&self, namespace: &str) -> Api<K> {
         Api::namespaced(self.client.clone(), namespace)
     }
 
@@ -164,25 +172,14 @@ impl Writer {
     }
 
     /// Replaces the status of an object and returns its new resource version.
-    ///
-    /// # Errors
-    /// [`WriteError`].
-    pub async fn apply_status<K, S>(
+    pub async fn apply_status<K: Namespaced, S: Serialize + Sync>(
         &self,
         namespace: &str,
         name: &str,
         status: &S,
-    ) -> Result<Option<String>, WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
-        K::DynamicType: Default,
-        S: Serialize + Sync,
-    {
+    ) -> Result<Option<String>, WriteError> {
         self.await_status_turn().await;
-        let kind = K::DynamicType::default();
-        let body = json!({
-            "apiVersion": K::api_version(&kind), "kind": K::kind(&kind), "metadata": {"name": name}, "status": status
-        });
+        let body = json!({"apiVersion": K::api_version(&()), "kind": K::kind(&()), "metadata": {"name": name}, "status": status});
         let api: Api<kube::core::PartialObjectMeta<K>> = Api::namespaced(self.client.clone(), namespace);
         let parameters = PatchParams::apply(NAME).force();
         let patch = Patch::Apply(&body);
@@ -192,21 +189,18 @@ impl Writer {
 
     /// Creates or updates a child object (one that a MucService owns) with server-side apply. Fields that `body` omits
     /// and that other managers own are left unchanged.
-    pub async fn apply_child<K>(&self, namespace: &str, name: &str, body: &Value) -> Result<K, WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
-        K::DynamicType: Default,
-    {
+    pub async fn apply_child<K: Namespaced>(&self, namespace: &str, name: &str, body: &Value) -> Result<K, WriteError> {
         let api: Api<K> = self.api(namespace);
         self.send_as_leader("child", api.patch(name, &PatchParams::apply(NAME).force(), &Patch::Apply(body))).await
     }
 
     /// Changes a child object with a JSON merge patch.
-    pub async fn patch_child<K>(&self, namespace: &str, name: &str, patch: &Value) -> Result<(), WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
-        K::DynamicType: Default,
-    {
+    pub async fn patch_child<K: Namespaced>(
+        &self,
+        namespace: &str,
+        name: &str,
+        patch: &Value,
+    ) -> Result<(), WriteError> {
         let parameters = PatchParams { field_manager: Some(NAME.to_owned()), ..PatchParams::default() };
         self.send_as_leader("child", self.api::<K>(namespace).patch(name, &parameters, &Patch::Merge(patch))).await?;
         Ok(())
@@ -216,43 +210,24 @@ impl Writer {
     ///
     /// # Errors
     /// [`WriteError`]. If the object already exists, [`WriteError::is_conflict`] is true.
-    pub async fn create<K>(&self, namespace: &str, object: &K) -> Result<(), WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Serialize + Debug,
-        K::DynamicType: Default,
-    {
+    pub async fn create<K: Namespaced + Serialize>(&self, namespace: &str, object: &K) -> Result<(), WriteError> {
         let parameters = PostParams { field_manager: Some(NAME.to_owned()), ..PostParams::default() };
         self.send_as_leader("child", self.api::<K>(namespace).create(&parameters, object)).await?;
         Ok(())
     }
 
     /// Lists the metadata of the objects that `parameters` select.
-    ///
-    /// # Errors
-    /// [`WriteError`].
-    pub async fn list_metadata<K>(
+    pub async fn list_metadata<K: Namespaced>(
         &self,
         namespace: &str,
         parameters: &ListParams,
-    ) -> Result<Vec<ObjectMeta>, WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
-        K::DynamicType: Default,
-    {
-        let api: Api<K> = self.api(namespace);
-        let list = timeout(REQUEST_TIMEOUT, api.list_metadata(parameters)).await.map_err(|_| WriteError::Timeout)??;
+    ) -> Result<Vec<ObjectMeta>, WriteError> {
+        let list = send(self.api::<K>(namespace).list_metadata(parameters)).await?;
         Ok(list.into_iter().map(|object| object.metadata).collect())
     }
 
     /// Deletes a child object. Succeeds if the object does not exist.
-    ///
-    /// # Errors
-    /// [`WriteError`].
-    pub async fn delete<K>(&self, namespace: &str, name: &str) -> Result<(), WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
-        K::DynamicType: Default,
-    {
+    pub async fn delete<K: Namespaced>(&self, namespace: &str, name: &str) -> Result<(), WriteError> {
         let api: Api<K> = self.api(namespace);
         match self.send_as_leader("child", api.delete(name, &DeleteParams::background())).await {
             Err(error) if !error.is_not_found() => Err(error),
@@ -261,18 +236,8 @@ impl Writer {
     }
 
     /// Reads a child object from the API server, bypassing the cache.
-    ///
-    /// # Errors
-    /// [`WriteError`].
-    pub async fn read<K>(&self, namespace: &str, name: &str) -> Result<Option<K>, WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
-        K::DynamicType: Default,
-    {
-        match timeout(REQUEST_TIMEOUT, self.api::<K>(namespace).get_opt(name)).await {
-            Ok(response) => Ok(response?),
-            Err(_) => Err(WriteError::Timeout),
-        }
+    pub async fn read<K: Namespaced>(&self, namespace: &str, name: &str) -> Result<Option<K>, WriteError> {
+        send(self.api::<K>(namespace).get_opt(name)).await
     }
 
     /// Reads an object's metadata, bypassing the cache. Returns `None` only if the API server confirms that the object
@@ -280,18 +245,13 @@ impl Writer {
     ///
     /// # Errors
     /// [`WriteError`]. After an error, it is unknown whether the object exists.
-    pub async fn metadata<K>(&self, namespace: &str, name: &str) -> Result<Option<ObjectMeta>, WriteError>
-    where
-        K: Resource<Scope = NamespaceResourceScope> + Clone + DeserializeOwned + Debug,
-        K::DynamicType: Default,
-    {
-        match timeout(REQUEST_TIMEOUT, self.api::<K>(namespace).get_metadata(name)).await {
-            Ok(Ok(object)) => Ok(Some(object.metadata)),
+    pub async fn metadata<K: Namespaced>(&self, namespace: &str, name: &str) -> Result<Option<ObjectMeta>, WriteError> {
+        match send(self.api::<K>(namespace).get_metadata(name)).await {
+            Ok(object) => Ok(Some(object.metadata)),
             // Check the reason instead of the status code. The code is also 404 if the API server does not serve this
             // kind at all, which does not prove that the object was deleted.
-            Ok(Err(kube::Error::Api(status))) if status.reason == "NotFound" => Ok(None),
-            Ok(Err(error)) => Err(error.into()),
-            Err(_) => Err(WriteError::Timeout),
+            Err(WriteError::Kube(kube::Error::Api(status))) if status.reason == "NotFound" => Ok(None),
+            Err(error) => Err(error),
         }
     }
 

@@ -11,7 +11,7 @@ use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 use warren_crds::MucService;
 
-use crate::api::WriteError;
+use crate::api::{Namespaced, WriteError};
 use crate::build::Item;
 use crate::engine::Context;
 use crate::removal::is_declared;
@@ -24,14 +24,7 @@ use crate::{NAME, certificates, protocol_change, trial};
 const ROLLOUT_POLL_INTERVAL: Duration = Duration::from_secs(5);
 
 /// A kind of Kubernetes object that a MucService owns and that the operator caches.
-trait ChildKind:
-    Resource<Scope = kube::core::NamespaceResourceScope, DynamicType = ()>
-    + Clone
-    + serde::de::DeserializeOwned
-    + serde::Serialize
-    + std::fmt::Debug
-    + 'static
-{
+trait ChildKind: Namespaced + serde::Serialize {
     fn store(stores: &Stores) -> &Cache<Self>;
 }
 

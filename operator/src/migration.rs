@@ -13,12 +13,12 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectM
 use kube::Api;
 use kube::api::{ApiResource, DynamicObject, ListParams, Patch, PatchParams};
 use serde_json::json;
-use tokio::time::{sleep, timeout};
+use tokio::time::sleep;
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
 use warren_model::backoff::Backoff;
 
 use crate::NAME;
-use crate::api::{REQUEST_TIMEOUT, Writer};
+use crate::api::{Writer, send};
 
 /// The time for all API servers of a cluster to start using a CRD's new storage version.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
@@ -51,8 +51,8 @@ async fn retry(writer: &Writer, kind: ApiResource, namespaces: &[String]) {
 async fn migrate_cluster(writer: &Writer, kind: &ApiResource) -> Result<()> {
     let definitions: Api<CustomResourceDefinition> = Api::all(writer.client().clone());
     let name = format!("{}.{}", kind.plural, kind.group);
-    let definition = timeout(REQUEST_TIMEOUT, definitions.get(&name)).await?;
-    let definition = definition.context("cannot read the CRD; apply operator/yaml/rbac.yaml")?;
+    let definition =
+        send(definitions.get(&name)).await.context("cannot read the CRD; apply operator/yaml/rbac.yaml")?;
     let is_storage = definition.spec.versions.iter().any(|version| version.storage && version.name == kind.version);
     ensure!(is_storage, "the CRD does not store {}; apply crds/yaml", kind.api_version);
     if definition.status.and_then(|status| status.stored_versions) == Some(vec![kind.version.clone()]) {
@@ -89,7 +89,7 @@ async fn list(api: &Api<DynamicObject>) -> Result<Vec<ObjectMeta>> {
     let mut objects = Vec::new();
     let mut parameters = ListParams::default().limit(PAGE_OBJECTS);
     loop {
-        let page = timeout(REQUEST_TIMEOUT, api.list_metadata(&parameters)).await??;
+        let page = send(api.list_metadata(&parameters)).await?;
         objects.extend(page.items.into_iter().map(|object| object.metadata));
         parameters.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
         if parameters.continue_token.is_none() {

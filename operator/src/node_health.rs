@@ -43,13 +43,16 @@ struct Monitor {
 
 /// The latest results of the polls. `None` means unknown.
 #[derive(Clone, Default, PartialEq)]
-struct Health {
+pub struct Health {
     problems: Option<Vec<ServiceProblem>>,
-    store_id: Option<String>,
+    /// The identity of the store.
+    pub store_id: Option<String>,
     /// By the domain of the peer.
     sites: Sites,
-    copies: Option<u64>,
-    recovery: Option<RecoveryStatus>,
+    /// The number of copies of other sites' rooms.
+    pub copies: Option<u64>,
+    /// The latest recovery. It is unknown while `copies` is.
+    pub recovery: Option<RecoveryStatus>,
 }
 
 impl NodeHealth {
@@ -95,22 +98,10 @@ impl NodeHealth {
         services.iter().find_map(|service| monitors.get(service)?.health.borrow().sites.get(domain).cloned())
     }
 
-    /// Returns the number of copies of other sites' rooms. `None` means unknown.
-    pub fn copies(&self, service: &ServiceKey) -> Option<u64> {
+    /// Returns what the nodes of `service` last reported.
+    pub fn of(&self, service: &ServiceKey) -> Option<Health> {
         let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
-        monitors.get(service)?.health.borrow().copies
-    }
-
-    /// Returns the latest recovery. It is unknown while [`Self::copies`] is.
-    pub fn recovery(&self, service: &ServiceKey) -> Option<RecoveryStatus> {
-        let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
-        monitors.get(service)?.health.borrow().recovery.clone()
-    }
-
-    /// Returns the identity of the store that the nodes of `service` last reported.
-    pub fn store_id(&self, service: &ServiceKey) -> Option<String> {
-        let monitors = self.monitors.lock().unwrap_or_else(PoisonError::into_inner);
-        monitors.get(service)?.health.borrow().store_id.clone()
+        Some(monitors.get(service)?.health.borrow().clone())
     }
 }
 

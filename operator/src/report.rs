@@ -16,8 +16,6 @@ use std::time::Duration;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
 use k8s_openapi::jiff::Timestamp;
-use kube::Resource;
-use kube::core::NamespaceResourceScope;
 use kube::core::object::HasStatus;
 use kube::runtime::events::Event;
 use serde::Serialize;
@@ -27,7 +25,7 @@ use warren_model::ObjectName;
 
 pub use self::degraded::is_found_by_operator;
 use self::events::{ready_event, reference, validation_warning};
-use crate::api::WriteError;
+use crate::api::{Namespaced, WriteError};
 use crate::apply::Programmed;
 use crate::build::{Item, PeerOfRoom};
 use crate::diagnosis::PodFailure;
@@ -38,12 +36,8 @@ use crate::stores::{Cache, Parsed, Stores};
 
 /// The status logic of one of the three custom resource kinds.
 pub trait Kind:
-    Resource<Scope = NamespaceResourceScope, DynamicType = ()>
+    Namespaced
     + HasStatus<Status: Clone + Debug + Default + PartialEq + Serialize + DeserializeOwned + Send + Sync + 'static>
-    + Clone
-    + Debug
-    + DeserializeOwned
-    + 'static
 {
     /// Returns the cache for this kind.
     fn store(stores: &Stores) -> &Cache<Parsed<Self>>;

@@ -1,6 +1,5 @@
 //! Local caches of Kubernetes objects, which watches keep up to date.
 
-use std::fmt::Debug;
 use std::future::ready;
 use std::sync::Arc;
 
@@ -10,15 +9,15 @@ use k8s_openapi::api::core::v1::{Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
-use kube::core::{DeserializeGuard, NamespaceResourceScope};
+use kube::core::DeserializeGuard;
 use kube::runtime::WatchStreamExt;
 use kube::runtime::reflector::{self, ObjectRef, Store};
 use kube::runtime::watcher::{self, Event, watcher};
 use kube::{Api, Client, Resource, ResourceExt};
-use serde::de::DeserializeOwned;
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
 use warren_model::{ObjectKind, ObjectName};
 
+use crate::api::Namespaced;
 use crate::build::{ServiceKey, object_name};
 use crate::changes::Changes;
 use crate::{CONTROL_LABEL, NAME};
@@ -100,13 +99,7 @@ fn prepare<K: Resource + 'static>(object: &mut K) {
 /// Watches a kind for the lifetime of the process. Each namespace's watch passes its events to a clone of `on_event`.
 fn start_cache<K, S>(client: &Client, namespaces: &[String], config: &watcher::Config, on_event: S) -> Cache<K>
 where
-    K: Resource<Scope = NamespaceResourceScope, DynamicType = ()>
-        + Clone
-        + Debug
-        + DeserializeOwned
-        + Send
-        + Sync
-        + 'static,
+    K: Namespaced + Send + Sync,
     S: FnMut(Event<K>) + Clone + Send + 'static,
 {
     let watch = |api: Api<K>| {

@@ -218,6 +218,8 @@ where
         _ => View::default(),
     };
     let unlisted_peers = find_unlisted_peers(&ctx.plan(), item, view.report.as_ref());
+    let service = item.services.first().filter(|_| item.name.kind == ObjectKind::MucService);
+    let health = service.and_then(|service| ctx.node_health.of(service)).unwrap_or_default();
     let observed = Observed {
         item,
         unlisted_peers,
@@ -232,18 +234,9 @@ where
             Details::Room { .. } => None,
             _ => ctx.node_health.problems(&item.services),
         },
-        store_id: match (&item.details, &item.services[..]) {
-            (Details::Service { .. }, [service]) => ctx.node_health.store_id(service),
-            _ => None,
-        },
-        recovery: match (&item.details, &item.services[..]) {
-            (Details::Service { .. }, [service]) => ctx.node_health.recovery(service),
-            _ => None,
-        },
-        copies: match (&item.details, &item.services[..]) {
-            (Details::Service { .. }, [service]) => ctx.node_health.copies(service),
-            _ => None,
-        },
+        store_id: health.store_id,
+        recovery: health.recovery,
+        copies: health.copies,
         site: match &item.verdict {
             Verdict::Accepted(object) if let Body::Peer(peer) = &object.body => {
                 ctx.node_health.site(&item.services, &peer.domain)
