@@ -112,7 +112,6 @@ fn direct_users_survive_killed_pods_and_a_rolling_update() {
         let accounts: Vec<_> = (0..50).map(|n| format!("user{n:02}")).collect();
         let lines: Vec<_> = accounts.iter().map(|name| format!("{name}:{PASSWORD}")).collect();
         create_secret(&chat, "accounts", &json!({"all": lines.join("\n")})).await?;
-        // With five rooms, each archive retains all messages of the test.
         let rooms = ["amber", "blue", "coral", "dune", "elm"];
         let values = json!({
             "replicas": 3,

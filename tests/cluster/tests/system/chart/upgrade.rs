@@ -5,14 +5,14 @@ use std::{collections::BTreeMap, fs, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use tempfile::NamedTempFile;
+use tempfile::{NamedTempFile, TempDir};
 use warren_cluster::{
     Cluster, Namespace, definitions::CRDS, eventually, eventually_slow, programs::helm_of_version, run_longer,
 };
 use warren_test_postgres::Server;
 use warren_testkit::{
     acceptor::Acceptor,
-    node::{self, Serve},
+    node::{self, NodeProcess, Serve},
     peers::{Child, Port},
 };
 
@@ -141,8 +141,7 @@ fn check_upgrade(tool: Tool, crds: Crds) {
 /// Neither a chart nor a CRD may state today's defaults on behalf of the administrator, which would open [`STORE`].
 async fn check_former_defaults(site: &Site<'_>) -> Result<()> {
     let control = Port::reserve()?;
-    let _node =
-        Serve::new(&site.restore_store().await?).member("node").controlled().flag("control", control.addr()).spawn();
+    let (_node, _certificates) = site.start_node(&control).await?;
     let slice = json!({
         "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "addressType": "FQDN",
         "metadata": {"name": "svc-control", "labels": {"warren.chat/control": "svc"}},
@@ -259,8 +258,25 @@ impl Site<'_> {
     async fn start_operator(&self) -> Result<Child> {
         let kubeconfig = format!("--kubeconfig={}", self.releases.kubeconfig("warren").await?.display());
         let lease = ["--lease-namespace=default", "--lease=warren", "--name=operator"];
-        let args = [&lease[..], &[&kubeconfig, "--admin=127.0.0.1:0", "--control-plaintext"]].concat();
+        let args = [&lease[..], &[&kubeconfig, "--admin=127.0.0.1:0"]].concat();
         Child::start(node::program("warren-operator", args)?)
+    }
+
+    /// Starts a node on [`STORE`], with the certificate that the operator has generated for the pods.
+    async fn start_node(&self, control: &Port) -> Result<(NodeProcess, TempDir)> {
+        let dir = tempfile::tempdir()?;
+        let extract = async |key: &str| {
+            let read = format!("-o=go-template={{{{index .data \"{key}\" | base64decode}}}}");
+            let path = dir.path().join(key);
+            fs::write(&path, self.releases.kubectl(&["get", "secret/svc-control-tls", &read]).await?)?;
+            anyhow::Ok(path)
+        };
+        let files = [extract("tls.crt").await?, extract("tls.key").await?, extract("ca.crt").await?];
+        let serve = Serve::new(&self.restore_store().await?).flag("name", "node").mutual_tls(&files);
+        let serve = serve.flag("mesh", "127.0.0.1:0").flag("mesh-name", "svc-control.default.svc");
+        let node = serve.flag("control", control.addr()).spawn();
+        node.wait_for_log("the control listener is up").await;
+        Ok((node, dir))
     }
 
     /// Loads [`STORE`] as if its objects had come from this cluster, and returns its URL.
