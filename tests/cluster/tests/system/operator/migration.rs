@@ -94,7 +94,7 @@ fn earlier_version_is_dropped_only_after_every_object_is_rewritten_unchanged() {
         let inbound = json!({"domain": "talk.lit", "vouch": {"any": true}, "direction": "Inbound"});
         let inbound = alpha(object("FederationPeer", "inbound", inbound));
         // Only the first release admitted that value.
-        let direction = "/spec/versions/1/schema/openAPIV3Schema/properties/spec/properties/direction";
+        let direction = "/spec/versions/0/schema/openAPIV3Schema/properties/spec/properties/direction";
         let patch = json!([{"op": "remove", "path": format!("{direction}/x-kubernetes-validations")}]);
         kubectl.run(&["patch", "crd", KINDS[1], "--type=json", "-p", &patch.to_string()]).await?;
         eventually("the peer is admitted", async || world.apply(&inbound).await).await?;
