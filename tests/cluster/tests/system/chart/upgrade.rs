@@ -124,7 +124,7 @@ fn check_upgrade(tool: Tool, crds: Crds) {
         let stored = "--for=jsonpath={.status.storedVersions[0]}=v1";
         site.releases.kubectl(&["wait", "-f", CRDS, stored, "--timeout=50s"]).await?;
         assert_eq!(site.specs().await?, specs, "the migration has changed a resource");
-        site.expect_condition("fpeer/inbound", "Accepted", "False", &["spec.direction"]).await?;
+        site.expect_condition("fpeer/inbound", "Accepted", "False", "spec.direction").await?;
         check_former_defaults(site).await?;
         assert_eq!(site.identities().await?, identities);
 
@@ -149,18 +149,22 @@ async fn check_former_defaults(site: &Site<'_>) -> Result<()> {
         "endpoints": [{"addresses": ["pod-0.localhost"]}],
     });
     site.releases.apply(&slice.to_string()).await?;
-    site.expect_condition("mucs/svc", "Programmed", "False", &["spec.archive.enabled", "spec.roomCreation"]).await?;
-
-    let service = "--set=service.archive.enabled=false,service.roomCreation=Nobody";
-    site.deploy_site(SITE, site.tool, &[service]).await?;
-    site.expect_condition("mucs/svc", "Programmed", "True", &[]).await?;
-    site.expect_condition("fpeer/denmark", "Programmed", "False", &["spec.remoteModeration"]).await?;
-    site.expect_condition("froom/tea", "Programmed", "False", &["spec.federation.remoteMembers"]).await?;
-
-    let others = "--set=peers.denmark.remoteModeration=Ignore,rooms.tea.federation.remoteMembers=TrustPeer";
-    site.deploy_site(SITE, site.tool, &[service, others]).await?;
-    site.expect_condition("fpeer/denmark", "Programmed", "True", &[]).await?;
-    site.expect_condition("froom/tea", "Programmed", "True", &[]).await
+    // A condition names one omitted field at a time.
+    let mut stated = Vec::new();
+    for (object, field, value) in [
+        ("mucs/svc", "spec.archive.enabled", "--set=service.archive.enabled=false"),
+        ("mucs/svc", "spec.roomCreation", "--set=service.roomCreation=Nobody"),
+        ("fpeer/denmark", "spec.remoteModeration", "--set=peers.denmark.remoteModeration=Ignore"),
+        ("froom/tea", "spec.federation.remoteMembers", "--set=rooms.tea.federation.remoteMembers=TrustPeer"),
+    ] {
+        site.expect_condition(object, "Programmed", "False", field).await?;
+        stated.push(value);
+        site.deploy_site(SITE, site.tool, &stated).await?;
+    }
+    for object in ["mucs/svc", "fpeer/denmark", "froom/tea"] {
+        site.expect_condition(object, "Programmed", "True", "").await?;
+    }
+    Ok(())
 }
 
 fn values(component_port: u16) -> Value {
@@ -306,15 +310,15 @@ impl Site<'_> {
         Ok(all.into_iter().map(|(name, object)| (name, object["spec"].clone())).collect())
     }
 
-    /// Waits for a condition of the object's current generation, whose message names all `fields`.
-    async fn expect_condition(&self, object: &str, type_: &str, status: &str, fields: &[&str]) -> Result<()> {
+    /// Waits for a condition of the object's current generation, whose message contains `text`.
+    async fn expect_condition(&self, object: &str, type_: &str, status: &str, text: &str) -> Result<()> {
         eventually_slow(&format!("{object} has {type_}={status}"), async || {
             let object: Value = serde_json::from_str(&self.releases.kubectl(&["get", object, "-o=json"]).await?)?;
             let conditions = object["status"]["conditions"].as_array().context("there is no status")?;
             let found = conditions.iter().find(|found| found["type"] == type_).context("there is no such condition")?;
             ensure!(found["observedGeneration"] == object["metadata"]["generation"], "{found}");
             ensure!(found["status"] == status, "{found}");
-            ensure!(fields.iter().all(|field| found["message"].to_string().contains(field)), "{found}");
+            ensure!(found["message"].to_string().contains(text), "{found}");
             Ok(())
         })
         .await
