@@ -3,13 +3,14 @@
 
 use std::sync::Arc;
 
+use jid::BareJid;
 use warren_model::{Affiliation, Anonymity, Generation, LogKind, RecordRow, RoomConfig, Row, UserCreated};
 
 use super::{affiliation, anonymity, groups, leave, oversight};
 use crate::payload::{Cause, ConfigChange, Leave, Payload};
 use crate::render;
 use crate::room::Room;
-use crate::state::Entry;
+use crate::state::{Entry, RoomInfo};
 
 /// Applies the configuration from the room's FederatedRoom resource. An empty `uid` means that the resource was deleted
 /// and the room continues without it.
@@ -18,10 +19,38 @@ pub(crate) fn apply_declaration(room: &mut Room, uid: String, generation: Genera
     let namespace = config.namespace();
     if let Some(config) = room.info.accept_declaration(uid, generation, config) {
         room.federation().sharing().prepare_promotion(&config);
+        let is_adoption =
+            room.info.creation().is_some_and(|creation| creation.by.is_some()) && config.owners.user_created.is_none();
+        let owners: Vec<_> = room.undeclared_owners().cloned().collect();
         change(room, config);
+        if is_adoption && is_meant_for_others(&room.info, &owners) {
+            end_undeclared_memberships(room);
+        }
         if let Some(namespace) = namespace {
             room.outbox.persist(Row::Record(RecordRow { key: RecordRow::NAMESPACE.into(), body: namespace.into() }));
         }
+    }
+}
+
+/// Whether the room is declared as a private one that names its people, and none of its former `owners`. Those may have
+/// taken the address only to read what is written there later.
+fn is_meant_for_others(info: &RoomInfo, owners: &[BareJid]) -> bool {
+    let config = info.config();
+    let members = || config.affiliations.iter().filter(|(_, value)| **value >= Affiliation::Member);
+    let is_named = |owner: &BareJid| {
+        members().any(|(entry, _)| affiliation::entry_applies_to(entry, owner))
+            || groups::include(info, owner)
+            || info.site().is_admin(owner)
+    };
+    let names_people = members().next().is_some() || !config.clients.groups.is_empty();
+    config.members_only && names_people && !owners.iter().any(is_named)
+}
+
+/// Bans stay.
+fn end_undeclared_memberships(room: &mut Room) {
+    let undeclared = room.affiliations.iter().filter(|row| !row.managed && row.value >= Affiliation::Member);
+    for user in undeclared.map(|row| row.jid.clone()).collect::<Vec<_>>() {
+        affiliation::set(room, &user, Affiliation::None, None, None, false);
     }
 }
 

@@ -1,6 +1,6 @@
-//! Which user-created rooms outlive their last occupant.
+//! Which user-created rooms outlive their last occupant, and who stays when one is declared.
 
-use warren_model::{RoomConfig, UserCreated};
+use warren_model::{Affiliation, RoomConfig, UserCreated};
 use warren_room::{Effect, NewRoom, user_created_config};
 use warren_xmpp::ns;
 
@@ -66,4 +66,27 @@ fn room_that_release_0_5_0_has_stored_as_temporary_keeps_its_messages() {
     let mut harness = room_with(config);
     harness.send_message(ALICE, "<body>minutes</body>");
     assert!(outlives_alice(harness));
+}
+
+#[test]
+fn private_room_that_is_declared_for_other_people_ends_what_its_creator_has_granted() {
+    for (members_only, named, are_kept) in [
+        (true, &["queen@home.lit"][..], false),
+        (true, &["queen@home.lit", "alice@home.lit"], true),
+        (true, &[], true),
+        (false, &["queen@home.lit"], true),
+    ] {
+        let mut harness = created_room(&[("persistentroom", 1)]);
+        let items =
+            "<item jid='friend@home.lit' affiliation='member'/><item jid='foe@home.lit' affiliation='outcast'/>";
+        harness.send_iq(ALICE, "set", &format!("<query xmlns='{}'>{items}</query>", ns::MUC_ADMIN));
+        let affiliations = named.iter().map(|user| (user.parse().unwrap(), Affiliation::Owner)).collect();
+        harness.declare(RoomConfig { members_only, affiliations, ..RoomConfig::default() });
+        harness.restart();
+        let mut join = |user: &str, nick| harness.join(user, nick).sent().concat();
+        assert!(join("foe@home.lit/a", "Foe").contains("forbidden"));
+        for (user, nick) in [(ALICE, "Alice"), ("friend@home.lit/a", "Friend")] {
+            assert_eq!(!join(user, nick).contains("registration-required"), are_kept, "{user}: {named:?}");
+        }
+    }
 }
