@@ -68,7 +68,7 @@ pub async fn run(writer: Writer, watching: Watches, health: Health, metrics: Met
     workers.spawn(reconcile::run_reporters(ctx.clone()));
     let migrating = ctx.clone();
     workers.spawn(async move {
-        migration::run(&migrating.writer, &migrating.settings.namespaces).await;
+        Box::pin(migration::run(&migrating.writer, &migrating.settings.namespaces)).await;
         // The end of a worker would end the operator.
         std::future::pending::<()>().await;
     });

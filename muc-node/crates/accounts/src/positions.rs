@@ -140,7 +140,7 @@ pub(super) async fn serve(accounts: Accounts) {
         match accounts.run_round(cursor, requests.clone()).await {
             Ok(round) => {
                 cursor = round.cursor;
-                accounts.finish_round(round).await;
+                accounts.finish_round(round);
             }
             Err(error) => {
                 // The commit may have taken effect, and the round may have taken outdated accounts.
@@ -203,7 +203,7 @@ impl Accounts {
         Ok(Round { cursor, refreshed: outdated.into_iter().zip(data).collect(), ..Round::default() })
     }
 
-    async fn finish_round(&self, round: Round) {
+    fn finish_round(&self, round: Round) {
         let host = &*self.0.host;
         for (account, data) in &round.refreshed {
             self.online().update_positions(account, host, |known| known.replace_all(data, account));

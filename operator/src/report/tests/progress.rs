@@ -20,7 +20,7 @@ fn settled<K: Kind>(observed: &Observed<'_>) -> String {
     step::<K>(&mut status, &Observed { now: time(3600), ..observed.clone() })
 }
 
-fn rolling<'a>(item: &'a Item, rollout: Rollout, failure: Option<Reason>, now: i64) -> Observed<'a> {
+fn rolling(item: &Item, rollout: Rollout, failure: Option<Reason>, now: i64) -> Observed<'_> {
     let pod_failure = failure.map(|reason| PodFailure { reason, message: String::new() });
     Observed { pod_failure, rollout, ..observe(item, None, now) }
 }

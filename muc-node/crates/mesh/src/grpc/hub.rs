@@ -23,7 +23,6 @@ use super::{MAX_FRAME_BYTES, MAX_UNREAD_BYTES, Outbox, batch};
 /// An event on the session with another node of the cluster (a *peer*). The [`Incarnation`] identifies the peer's
 /// process.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(clippy::large_enum_variant, reason = "nearly every event is a frame")]
 pub enum Event {
     /// A session with the peer has started.
     Connected(Incarnation),

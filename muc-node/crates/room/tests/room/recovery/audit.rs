@@ -8,7 +8,6 @@ use warren_room::{ArchiveStatus, FaultInjection, Input, PeeringEvent};
 use warren_xmpp::broadcast::PathState;
 
 use super::fleet::{Fleet, HUB, SHIP, TUG, account, address, client, service, site_of, texts};
-use crate::harness::RoomHarness;
 
 impl Fleet {
     /// Lets time pass in steps of a minute, after the acknowledgements that are due.
