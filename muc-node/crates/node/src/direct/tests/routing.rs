@@ -21,13 +21,21 @@ fn errors(stanzas: &[Stanza]) -> Vec<Condition> {
     stanzas.iter().filter_map(|stanza| StanzaError::read(&stanza.content)).map(|error| error.condition).collect()
 }
 
-/// The accounts for which a stanza has gone to the account store.
-fn offline(site: &Site) -> Vec<&str> {
+/// The accounts for which a stanza with the element `name` has gone to the account store.
+fn sent_to_accounts<'a>(site: &'a Site, name: &str) -> Vec<&'a str> {
+    let tag = format!("<{name} ");
     let stored = site.notifications.iter().filter_map(|(_, delivery)| match delivery {
-        Delivery::Offline { account, .. } => Some(account.as_str()),
+        Delivery::Offline { account, stanza } if String::from_utf8_lossy(stanza).contains(&tag) => {
+            Some(account.as_str())
+        }
         _ => None,
     });
     stored.collect()
+}
+
+/// The accounts for which a message is stored.
+fn offline(site: &Site) -> Vec<&str> {
+    sent_to_accounts(site, "message")
 }
 
 #[test]
@@ -132,6 +140,7 @@ fn invitation_reaches_the_sessions_on_all_nodes_or_is_stored_once() {
     invite(&mut site, &alice, "carol@users.lit");
     assert_eq!(bob.map(|client| site.take(&client).len()), [1, 1]);
     assert_eq!(offline(&site), ["carol@users.lit"]);
+    assert_eq!(sent_to_accounts(&site, "invited"), ["bob@users.lit", "carol@users.lit"]);
 }
 
 #[test]
