@@ -190,14 +190,9 @@ async fn control_api_refuses_to_open_a_room_that_is_not_loaded() {
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
     let control = crate::control::client(&node).await;
     site.write_manifest("tea.yaml", &room("tea", "title: Tea"));
-    let current = warren_crds::manifests::read(&site.manifests()).into_objects().unwrap().pop().unwrap();
-    let from_earlier_operator = crate::control::room(TEA, 1, "Tea");
-    for object in [current, from_earlier_operator] {
-        let Ok(ApplyOutcome::Refused(refusal)) = control.apply(&object).await else {
-            panic!("{object:?} was not refused")
-        };
-        assert_eq!((&*refusal.reason, &*refusal.field), ("UnstatedChange", "spec.config.membersOnly"));
-    }
+    let object = warren_crds::manifests::read(&site.manifests()).into_objects().unwrap().pop().unwrap();
+    let Ok(ApplyOutcome::Refused(refusal)) = control.apply(&object).await else { panic!("{object:?} was not refused") };
+    assert_eq!((&*refusal.reason, &*refusal.field), ("UnstatedChange", "spec.config.membersOnly"));
     assert!(!archive_is_public(&mut link).await);
 }
 
@@ -219,6 +214,8 @@ async fn declaration_stored_by_an_earlier_release_does_not_open_its_room() {
     let lane = store.take_over(Incarnation(1), UnixMs(0)).unwrap().lane;
     store.commit(lane, &[Work::Object { write_id: WriteId(0), object: Box::new(object) }]).unwrap();
     drop(store);
+    // Such a store has not had the step that completes old configurations. The steps from there on can be repeated.
+    rusqlite::Connection::open(site.store_path()).unwrap().execute("UPDATE meta SET schema = 41", []).unwrap();
 
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();
