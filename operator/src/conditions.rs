@@ -159,7 +159,7 @@ mod tests {
     fn manual_lists_exactly_the_types_and_reasons_of_the_code() {
         use names::*;
         const ONLY_IN_FILES: [&str; 4] = ["UnknownField", "UnknownKind", "DuplicateObject", "UnreadableManifest"];
-        const WARNINGS: [&str; 4] = ["NotRead", "Deprecated", "NeverMatches", "WeakPassword"];
+        const WARNINGS: [&str; 3] = ["NotRead", "NeverMatches", "WeakPassword"];
         let types = [HOSTED, FEDERATED, AVAILABLE, DEGRADED, RECONCILING, STALLED, PAUSED, UNDECLARED_OWNERS];
         let reasons =
             Reason::all().map(Reason::as_str).filter(|it| !ONLY_IN_FILES.contains(it) && !WARNINGS.contains(it));
