@@ -138,7 +138,7 @@ async fn emoji_look_alikes_and_the_beginning_of_the_last_word_are_found_with_and
     };
     check(&mut hare).await?;
     let mut alice = talk(&node).await?;
-    wait_for_index(|| is_indexed(&node.store(), "کیف")).await;
+    wait_for_index(|| is_indexed(&node.store(), "كيف")).await;
     check(&mut alice).await
 }
 
