@@ -29,8 +29,8 @@ test("a member and a guest who are removed from a private room stay out", async 
   await alice.submitDialog();
   await assertLockedOut(dave, room);
 
-  const link = (await hq.command("guest-link", "create", room, "--expires", "1h")).trim();
   for (const name of ["Vendor", "Courier"]) {
+    const link = (await hq.command("guest-link", "create", room, "--expires", "1h")).trim();
     const guest = await tab("about:blank");
     await guest.joinAsGuest(link, name);
     await guest.waitForRoom(room);
@@ -42,6 +42,7 @@ test("a member and a guest who are removed from a private room stay out", async 
       await alice.page.select("dialog select:has([value=outcast])", "none");
     }
     await assertLockedOut(guest, room);
+    assert.equal((await fetch(link)).status, 404, `${name} can return as a new guest`);
   }
 });
 
