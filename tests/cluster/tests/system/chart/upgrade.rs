@@ -138,7 +138,8 @@ fn check_upgrade(tool: Tool, crds: Crds) {
     });
 }
 
-/// Neither a chart nor a CRD may state today's defaults on behalf of the administrator, which would open [`STORE`].
+/// No default may open [`STORE`]. Its other two need no statement: the MucService has a stored `roomCreation`, and the
+/// CRD's default for `remoteMembers` is the stricter value.
 async fn check_former_defaults(site: &Site<'_>) -> Result<()> {
     let control = Port::reserve()?;
     let (_node, _certificates) = site.start_node(&control).await?;
@@ -149,13 +150,10 @@ async fn check_former_defaults(site: &Site<'_>) -> Result<()> {
         "endpoints": [{"addresses": ["pod-0.localhost"]}],
     });
     site.releases.apply(&slice.to_string()).await?;
-    // A condition names one omitted field at a time.
     let mut stated = Vec::new();
     for (object, field, value) in [
         ("mucs/svc", "spec.archive.enabled", "--set=service.archive.enabled=false"),
-        ("mucs/svc", "spec.roomCreation", "--set=service.roomCreation=Nobody"),
         ("fpeer/denmark", "spec.remoteModeration", "--set=peers.denmark.remoteModeration=Ignore"),
-        ("froom/tea", "spec.federation.remoteMembers", "--set=rooms.tea.federation.remoteMembers=TrustPeer"),
     ] {
         site.expect_condition(object, "Programmed", "False", field).await?;
         stated.push(value);
@@ -164,6 +162,9 @@ async fn check_former_defaults(site: &Site<'_>) -> Result<()> {
     for object in ["mucs/svc", "fpeer/denmark", "froom/tea"] {
         site.expect_condition(object, "Programmed", "True", "").await?;
     }
+    let specs = site.specs().await?;
+    assert_eq!(specs["MucService svc"]["roomCreation"], "Nobody");
+    assert_eq!(specs["FederatedRoom tea"]["federation"]["remoteMembers"], "Listed");
     Ok(())
 }
 
@@ -210,6 +211,9 @@ fn scenario(tool: Tool, crds: Crds, test: impl AsyncFnOnce(&Site<'_>) -> Result<
         let secret = format!("--from-literal=secret={COMPONENT_SECRET}");
         site.releases.kubectl(&["create", "secret", "generic", "component", &secret]).await?;
         site.deploy_site(&released("warren-site"), tool, &[]).await?;
+        // The CRD of the store's release wrote this default into each MucService.
+        let stored_default = r#"-p={"spec": {"roomCreation": "Nobody"}}"#;
+        site.releases.kubectl(&["patch", "mucs/svc", "--type=merge", stored_default]).await?;
         assert_eq!(site.specs().await?["FederationPeer inbound"]["direction"], "Inbound");
         test(&site).await
     });
