@@ -336,7 +336,6 @@ pub struct FederationSpec {
     /// which role and affiliation they have. Listed (default): this room's affiliations apply as they do to local
     /// users, and an entry may name a whole domain. TrustPeer: the user's own site decides, but this room's bans still
     /// apply.
-    #[schemars(extend("default" = "Listed"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote_members: Option<RemoteMembersSpec>,
 }

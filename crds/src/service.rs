@@ -118,7 +118,6 @@ pub struct MucServiceSpec {
 
     /// Who may create a room by joining an address that no FederatedRoom declares. HomeUsers (default): users of
     /// homeDomains. Anybody: users of any server. Nobody: users cannot create rooms.
-    #[schemars(extend("default" = "HomeUsers"))]
     #[serde(skip_serializing_if = "Option::is_none")]
     pub room_creation: Option<RoomCreation>,
 

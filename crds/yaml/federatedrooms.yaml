@@ -408,7 +408,6 @@ spec:
                     nullable: true
                     type: string
                   remoteMembers:
-                    default: Listed
                     description: |-
                       Which site decides whether remote users may enter a members-only room or send messages in a moderated one, and
                       which role and affiliation they have. Listed (default): this room's affiliations apply as they do to local
@@ -1182,7 +1181,6 @@ spec:
                     nullable: true
                     type: string
                   remoteMembers:
-                    default: Listed
                     enum:
                     - Listed
                     - TrustPeer

@@ -63,6 +63,34 @@ fn walk(path: &str, schema: &JSONSchemaProps, visit: &mut impl FnMut(&str, &JSON
     }
 }
 
+/// The nodes refuse to change these settings merely because a field is omitted. A default in the schema would hide that.
+#[test]
+fn api_server_fills_in_no_field_that_has_a_safeguard() {
+    let mut guarded = vec![
+        "FederatedRoom.spec.affiliations",
+        "FederatedRoom.spec.archive.enabled",
+        "FederatedRoom.spec.config.history.maxAge",
+        "FederatedRoom.spec.config.history.maxMessages",
+        "FederatedRoom.spec.config.maxOccupants",
+        "FederatedRoom.spec.config.membersOnly",
+        "FederatedRoom.spec.config.moderated",
+        "FederatedRoom.spec.config.passwordProtected",
+        "FederatedRoom.spec.config.presenceBroadcast",
+        "FederatedRoom.spec.federation",
+        "FederatedRoom.spec.federation.remoteMembers",
+        "FederationPeer.spec.remoteModeration",
+        "MucService.spec.archive.enabled",
+        "MucService.spec.roomCreation",
+    ];
+    for crd in warren_crds::crds() {
+        let root = crd.spec.versions[0].schema.as_ref().unwrap().open_api_v3_schema.as_ref().unwrap();
+        walk(&crd.spec.names.kind, root, &mut |path, schema| {
+            guarded.retain(|field| *field != path || schema.default.is_some());
+        });
+    }
+    assert!(guarded.is_empty(), "these fields have a default, or do not exist: {guarded:?}");
+}
+
 /// `kubectl explain` needs descriptions, and the API server's CEL cost estimate needs bounds. Integers must be signed,
 /// because the API server warns about the `uint32` format.
 #[test]

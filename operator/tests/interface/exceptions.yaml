@@ -175,3 +175,8 @@
 - reason: The operator no longer removes a finalizer.
   changes:
   - 'warren-operator.(metrics).warren_operator_writes.what=finalizer: removed'
+
+- reason: The defaults are the same, but the nodes apply them, so that they can refuse a change that nobody has stated.
+  changes:
+  - 'FederatedRoom.v1alpha1.spec.federation.remoteMembers: default Listed -> none'
+  - 'MucService.v1alpha1.spec.roomCreation: default HomeUsers -> none'

@@ -1986,7 +1986,6 @@ spec:
                     type: object
                 type: object
               roomCreation:
-                default: HomeUsers
                 description: |-
                   Who may create a room by joining an address that no FederatedRoom declares. HomeUsers (default): users of
                   homeDomains. Anybody: users of any server. Nobody: users cannot create rooms.
@@ -4188,7 +4187,6 @@ spec:
                     type: object
                 type: object
               roomCreation:
-                default: HomeUsers
                 enum:
                 - Nobody
                 - HomeUsers

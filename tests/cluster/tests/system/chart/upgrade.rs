@@ -138,8 +138,8 @@ fn check_upgrade(tool: Tool, crds: Crds) {
     });
 }
 
-/// No default may open [`STORE`]. Its other two need no statement: the MucService has a stored `roomCreation`, and the
-/// CRD's default for `remoteMembers` is the stricter value.
+/// No default may open [`STORE`]. Its other two need no statement, because the earlier CRDs have stored `roomCreation` and
+/// `remoteMembers` in the resources.
 async fn check_former_defaults(site: &Site<'_>) -> Result<()> {
     let control = Port::reserve()?;
     let (_node, _certificates) = site.start_node(&control).await?;
@@ -165,6 +165,12 @@ async fn check_former_defaults(site: &Site<'_>) -> Result<()> {
     let specs = site.specs().await?;
     assert_eq!(specs["MucService svc"]["roomCreation"], "Nobody");
     assert_eq!(specs["FederatedRoom tea"]["federation"]["remoteMembers"], "Listed");
+
+    for (value, programmed, message) in [(json!(null), "False", "spec.roomCreation"), (json!("Nobody"), "True", "")] {
+        let patch = format!("-p={}", json!({"spec": {"roomCreation": value}}));
+        site.releases.kubectl(&["patch", "mucs/svc", "--type=merge", &patch]).await?;
+        site.expect_condition("mucs/svc", "Programmed", programmed, message).await?;
+    }
     Ok(())
 }
 
