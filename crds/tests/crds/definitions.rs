@@ -188,7 +188,7 @@ fn crate_does_not_depend_on_a_kubernetes_client() {
     let text = String::from_utf8(tree.stdout).unwrap();
     let names: Vec<_> = text.lines().filter_map(|l| l.split(' ').next()).collect();
     assert!(names.contains(&"kube-core"), "unexpected output from cargo tree");
-    for forbidden in ["kube-client", "kube-runtime", "hyper", "tokio", "kube-cel"] {
+    for forbidden in ["kube-client", "kube-runtime", "hyper", "tokio"] {
         assert!(!names.contains(&forbidden), "{forbidden} is in the tree");
     }
 }

@@ -10,6 +10,7 @@ pub const MAX_TEXT_CHARS: usize = 500;
 
 /// The content of a notification, which is the same for all recipients.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Notification {
     /// The room or the private conversation.
     pub room: BareJid,
