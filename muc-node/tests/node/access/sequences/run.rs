@@ -162,6 +162,10 @@ impl<'a> Sequence<'a> {
             }
             Step::Remove(person) => {
                 self.administer(person, &format!("nick='{}' role='none'", self.nick(person))).await;
+                // A kick that is still on its way to the person's site would also end a later session.
+                let session = self.sessions.get_mut(&person).unwrap();
+                let is_own_kick = |xml: &str| xml.contains("code='110'") && xml.contains("code='307'");
+                session.expect("the kick", |stanza| is_own_kick(&String::from(stanza))).await?;
                 person
             }
             Step::Ban(person) => {
