@@ -2,8 +2,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use jid::BareJid;
+
+use crate::UnixMs;
 
 /// The longest [`Notification::text`].
 pub const MAX_TEXT_CHARS: usize = 500;
@@ -16,7 +19,8 @@ pub struct Notification {
     pub room: BareJid,
     /// The room's title, or else its localpart. Empty for a private conversation.
     pub room_name: String,
-    /// The stanza id of the message to open. `None` for a private message in a room, which is not logged.
+    /// The stanza id of the message to open. `None` for a private message in a room, which is not logged. A page
+    /// may have none, or one of a message that retention has deleted.
     pub id: Option<Box<str>>,
     /// The author's nick, followed by the site's name if the author is on another site.
     pub author: String,
@@ -24,17 +28,19 @@ pub struct Notification {
     pub sender: Option<BareJid>,
     /// Whether the room conceals the author's account from the recipients.
     pub is_anonymous: bool,
-    /// The start of the current text, as the room shows it.
+    /// The start of the current text, as the room shows it. For an alert, `NAME: SUMMARY`.
     pub text: String,
     /// Whether the message is for one person.
     pub is_private: bool,
     /// Whether the notification is a page. An urgent message for other people causes an ordinary one.
     pub is_urgent: bool,
-    /// Whether the page addresses its recipients by `@name`. It then repeats even if they have seen the message.
+    /// Whether the page is for a monitoring system's alert, rather than for an urgent message.
+    pub is_alert: bool,
+    /// Whether the page addresses its recipients by `@name`.
     pub names_recipient: bool,
     /// Starts at 1, and rises with each repeat of an urgent notification.
     pub attempt: u8,
-    /// The number of combined messages. The other fields describe the newest one.
+    /// The number of combined messages or alerts. The other fields describe one of them.
     pub count: u64,
 }
 
@@ -51,6 +57,7 @@ impl Notification {
             text: String::new(),
             is_private: false,
             is_urgent: false,
+            is_alert: false,
             names_recipient: false,
             attempt: 1,
             count: 0,
@@ -81,11 +88,23 @@ pub enum Reason {
 pub struct PushRequest {
     /// The content.
     pub notification: Arc<Notification>,
-    /// The other messages of a combined urgent notification, newest first. A recipient who has seen `notification` gets
-    /// the first unseen one instead.
-    pub earlier: Vec<Arc<Notification>>,
     /// Each account occurs once. It may no longer exist.
     pub recipients: Vec<(BareJid, Reason)>,
     /// The recipients who are occupants, and may therefore be reading.
     pub present: BTreeSet<BareJid>,
+    /// Set exactly for pages, whose recipients each occur in one [`PageReport`]. It rises with each new page for a user
+    /// in a room, and is equal or lower in a retry.
+    pub due: Option<UnixMs>,
+}
+
+/// The outcome of a page for some of its recipients.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PageReport {
+    /// The request's [`PushRequest::due`].
+    pub due: UnixMs,
+    /// The recipients with this outcome.
+    pub users: Vec<BareJid>,
+    /// The time after which the room requests the page again. `None` if the push service of each device has taken it,
+    /// or if there is nothing to deliver.
+    pub retry_after: Option<Duration>,
 }
