@@ -23,6 +23,7 @@ mod store;
 #[cfg(test)]
 mod tests;
 mod web;
+mod webhooks;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -151,6 +152,7 @@ impl Snapshot {
         findings.extend(sample.pairing_findings.iter().cloned());
         findings.extend(sample.recovery_findings.iter().cloned());
         observations.web.diagnose(&mut findings);
+        observations.web.refused_posts().diagnose(now.mono, &mut findings);
         findings.extend(observations.web.diagnose_passwords());
         if sample.clients.is_some() {
             findings.extend(observations.web.diagnose_bookmarks());

@@ -20,8 +20,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a service must have been ready for the test to pass. The operator reports a problem of the nodes only after
 /// two polls, so a service that has just started shows none yet.
 const MIN_READY_SECONDS: i64 = 10;
-/// The problems that another site or a push service can cause. They do not fail the test of this site.
-const REMOTE_PROBLEMS: [&str; 16] = [
+/// The problems that another site, a push service or a webhook's sender can cause. They do not fail the test of this site.
+const REMOTE_PROBLEMS: [&str; 17] = [
     "CopyDetached",
     "DomainUnreachable",
     "JoinRefused",
@@ -38,6 +38,7 @@ const REMOTE_PROBLEMS: [&str; 16] = [
     "TooManyBookmarks",
     "UpgradeNeeded",
     "UsersNotVouched",
+    "WebhookRefused",
 ];
 
 /// The arguments of `warren-operator chart test`.

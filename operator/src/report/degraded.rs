@@ -110,7 +110,8 @@ pub(super) fn cause(problems: &[ServiceProblem]) -> Option<(&str, String)> {
 /// Whether `problem` only reports a refused join from an unknown, suspended or revoked site. The configuration demands
 /// that refusal, and any remote server can trigger it, so it does not count as degradation. Neither does a detached
 /// copy, which a site may keep for good, an invitation that was not used, a recovery that is running, a limit that
-/// any user can reach, or a push service's failure, which one user's subscription can cause.
+/// any user can reach, a push service's failure, which one user's subscription can cause, or a refused post, which any
+/// holder of a webhook's token can cause.
 fn is_intended(problem: &ServiceProblem) -> bool {
     matches!(
         &*problem.reason,
@@ -122,5 +123,6 @@ fn is_intended(problem: &ServiceProblem) -> bool {
             | "TooManyBookmarks"
             | "NtfyTopicEnded"
             | "PushServiceFailing"
+            | "WebhookRefused"
     ) && problem.severity == ProblemSeverity::Warning
 }

@@ -103,6 +103,13 @@ groups:
     annotations:
       summary: A node cannot post to a push service. Users whose tab is closed miss notifications, including urgent ones.
       runbook_url: docs/troubleshooting.md#pushservicefailing
+  - alert: WarrenWebhookRefused
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="WebhookRefused"}) > 0
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: A node has refused a webhook's post. Its alerts may have paged nobody.
+      runbook_url: docs/troubleshooting.md#webhookrefused
   - alert: WarrenReloadFailed
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="ReloadFailed"}) > 0
     labels: {severity: warning}

@@ -62,6 +62,7 @@ reasons! {
     LoginUnrestricted,
     LoginGroupsMissing,
     PushServiceFailing,
+    WebhookRefused,
     MeshDisconnected,
     OneWayStream,
     DomainUnreachable,

@@ -13,6 +13,7 @@ use super::certificates::CertificateState;
 use super::lock;
 use super::problems::{Finding, Reason};
 use super::sample::Clients;
+use super::webhooks::RefusedPosts;
 
 /// The wait of a request for account data from which users notice slow logins.
 const MAX_ACCOUNT_DELAY: Duration = Duration::from_secs(5);
@@ -29,6 +30,7 @@ pub(crate) struct WebObservations {
     login: Mutex<LoginProblems>,
     /// Why the last post has failed, by push service.
     push_failures: Mutex<BTreeMap<String, String>>,
+    refused_posts: RefusedPosts,
     weak_passwords: Mutex<String>,
     omitted_bookmarks: Mutex<Vec<BareJid>>,
     lost_topics: Mutex<BTreeSet<String>>,
@@ -119,6 +121,10 @@ impl WebObservations {
 
     pub fn set_push_failures(&self, failures: BTreeMap<String, String>) {
         *lock(&self.push_failures) = failures;
+    }
+
+    pub fn refused_posts(&self) -> &RefusedPosts {
+        &self.refused_posts
     }
 
     /// Forgets all errors, after the listeners were turned off.
