@@ -285,7 +285,8 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
         } else if let Some(query) = count.advance(answer, room.view()) {
             room.features.archive.counting.insert(room.outbox.query_store(Reader::Archive, query), (head, count));
         } else {
-            room.outbox.send_result(&head, Some(count.to_element()));
+            let result = count.to_element(&room.features.alerts.counts());
+            room.outbox.send_result(&head, Some(result));
             start_queued_queries(room);
         }
         return;

@@ -5,11 +5,12 @@
 
 mod inbox;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use unicode_normalization::UnicodeNormalization;
+use warren_alerts::Counts;
 use warren_model::query::{MAX_LOG_PAGE_BYTES, MAX_SCAN_POSITIONS};
 use warren_model::{ArchiveRef, LogKind, LogRow, Query, QueryResult, Seq, UnixMs};
 use warren_xmpp::form::is_true;
@@ -72,6 +73,21 @@ fn version_key(row: &LogRow, id: &str) -> (Option<BareJid>, String) {
     (row.jid.as_ref().map(Jid::to_bare), id.to_owned())
 }
 
+/// Only the room's set of alerts knows whether a message about alerts is still urgent, so a count leaves that to it.
+fn is_urgent_message(content: &Content) -> bool {
+    urgent::is_urgent(content) && !alert::is_firing(content)
+}
+
+/// Returns `None` if no alert is open.
+fn alerts_element(counts: &Counts) -> Option<El> {
+    (counts.paging + counts.acknowledged + counts.quiet > 0).then(|| {
+        El::new("alerts")
+            .attr("paging", counts.paging.to_string())
+            .attr("acknowledged", counts.acknowledged.to_string())
+            .attr("quiet", counts.quiet.to_string())
+    })
+}
+
 /// The form in which highlight words are compared, here and in the web client (`text/words.ts`).
 fn fold(text: &str) -> String {
     let lower = text.nfkc().collect::<String>().to_lowercase();
@@ -104,8 +120,6 @@ pub(super) struct UnreadCount {
     mentions: usize,
     /// The corrected messages whose original has not been scanned, by author and sender's id.
     corrected: BTreeMap<(Option<BareJid>, String), Versions>,
-    /// The messages whose alerts a scanned message has resolved, by author and sender's id.
-    resolved: BTreeSet<(Option<BareJid>, String)>,
     last: Option<Box<str>>,
     removed: Vec<Box<str>>,
     inbox: Option<Inbox>,
@@ -147,7 +161,6 @@ impl UnreadCount {
             messages: 0,
             mentions: 0,
             corrected: BTreeMap::new(),
-            resolved: BTreeSet::new(),
             last: None,
             removed: Vec::new(),
             inbox,
@@ -252,31 +265,27 @@ impl UnreadCount {
             self.keep_if_known(row, &message, info);
         } else if is_own {
             if let Some(inbox) = &mut self.inbox
-                && let Some(id) = Content::from_canonical(&message.content).as_ref().and_then(acknowledgement::target)
+                && let Some(content) = Content::from_canonical(&message.content)
+                && let Some(id) = acknowledgement::reaction_target(&content)
             {
-                inbox.acknowledge(id);
+                inbox.note_reaction(id);
             }
         } else if row.kind == LogKind::Message && !is_from_room {
             self.count(row, &message, view);
         }
     }
 
-    fn is_resolved(&self, row: &LogRow, message: &Message) -> bool {
-        !self.resolved.is_empty() && message.id.as_ref().is_some_and(|id| self.resolved.contains(&version_key(row, id)))
-    }
-
     /// Lists a message that is not counted, if the client has it in its inbox.
     fn keep_if_known(&mut self, row: &LogRow, message: &Message, info: &RoomInfo) {
-        if !self.is_resolved(row, message)
-            && let Some(inbox) = &mut self.inbox
+        if let Some(inbox) = &mut self.inbox
             && inbox.is_known(row.seq)
             && message.retracted.is_none()
-            && !inbox.is_acknowledged(row, info)
+            && !inbox.has_reaction(row, info)
             && let Some(content) = Content::from_canonical(&message.content)
         {
             let later =
                 mention::version_ids(message, &content).find_map(|id| self.corrected.get(&version_key(row, &id)));
-            inbox.add(row, info, urgent::is_urgent(&content), later.and_then(|versions| versions.newest.clone()));
+            inbox.add(row, info, is_urgent_message(&content), later.and_then(|versions| versions.newest.clone()));
         }
     }
 
@@ -284,7 +293,6 @@ impl UnreadCount {
     fn count(&mut self, row: &LogRow, message: &Message, view: RoomView<'_>) {
         let Some(content) = Content::from_canonical(&message.content) else { return };
         let Some(body) = body::prose(&content) else { return };
-        self.resolved.extend(alert::resolved_ids(&content).map(|id| version_key(row, &id)));
         let reader = &self.reader;
         let mentions = mention::for_reader(view, row, message, &reader.account, reader.nick.as_deref());
         let own = mentions.iter().find(|mention| mention.is_of(&reader.account));
@@ -302,7 +310,7 @@ impl UnreadCount {
             versions.is_counted = true;
             self.messages += 1;
         }
-        let is_urgent = urgent::is_urgent(&content) && !self.is_resolved(row, message);
+        let is_urgent = is_urgent_message(&content);
         let is_outdated = !self.has_read_position
             && view.now.wall.since(row.at) > MAX_BROADCAST_AGE
             && self.inbox.as_ref().is_some_and(|inbox| !inbox.is_known(row.seq))
@@ -325,7 +333,7 @@ impl UnreadCount {
             if let Some(later) = later {
                 inbox.remove(later);
             }
-            if inbox.is_acknowledged(row, info) {
+            if inbox.has_reaction(row, info) {
                 return;
             }
             inbox.add(row, info, is_urgent, versions.newest.clone());
@@ -335,12 +343,13 @@ impl UnreadCount {
     }
 
     /// The payload of the IQ result.
-    pub(super) fn to_element(&self) -> El {
+    pub(super) fn to_element(&self, alerts: &Counts) -> El {
         let result = El::ns("unread", ns::WARREN_UNREAD)
             .attr("count", self.messages.to_string())
             .attr("mentions", self.mentions.to_string())
             .attr_opt("last", self.last.as_deref())
             .attr_opt("more", (!self.has_reached(self.read)).then_some("true"))
+            .children(alerts_element(alerts))
             .children(self.inbox.iter().flat_map(|inbox| inbox.to_elements(self.read)));
         if self.cached.is_some_and(|cached| self.has_reached(cached)) && self.removed.len() <= MAX_REMOVED_IDS {
             result.children(self.removed.iter().map(|id| El::new("removed").attr("id", id)))

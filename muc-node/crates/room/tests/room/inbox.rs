@@ -39,7 +39,7 @@ fn inbox(room: &mut RoomHarness, attributes: &str, known: &[&str]) -> Vec<String
     let result = Stanza::parse(sent[0].as_bytes()).unwrap();
     let children = result.content.find("unread", ns::WARREN_UNREAD).unwrap().children();
     let mut lines = Vec::new();
-    for child in children.iter() {
+    for child in children.iter().filter(|child| child.name != "alerts") {
         let mut words = vec![child.name.to_owned()];
         words.extend(["id", "version"].into_iter().filter_map(|name| child.attr(name).map(String::from)));
         words.extend(["urgent", "read"].into_iter().filter(|flag| child.attr(flag).is_some()).map(String::from));
@@ -112,15 +112,45 @@ fn known_message_stays_behind_the_read_position_until_it_is_removed_or_expires()
 }
 
 #[test]
-fn urgent_message_keeps_its_id_after_a_correction_and_leaves_when_acknowledged() {
+fn urgent_message_keeps_its_id_after_a_correction_and_leaves_when_its_reader_reacts() {
     let mut room = room();
     let id = write(&mut room, ALICE, "Fire", URGENT);
     let version = write(&mut room, ALICE, "Smoke, @Bob", &format!("<replace xmlns='{}' id='Fire'/>", ns::CORRECT));
-    let reaction = format!("<reactions xmlns='{}' id='{id}'><reaction>👍</reaction></reactions>", ns::REACTIONS);
+    let reaction = format!("<reactions xmlns='{}' id='{id}'><reaction>😱</reaction></reactions>", ns::REACTIONS);
     room.send_message(ALICE, &reaction);
     assert_eq!(inbox(&mut room, "", &[]), [format!("item {id} {version} urgent")]);
     room.send_message(BOB, &reaction);
     assert_eq!(inbox(&mut room, "", &[&id]), [format!("gone {id}")]);
+}
+
+#[test]
+fn open_alert_is_counted_whatever_has_been_read_until_it_is_acknowledged_or_resolved() {
+    let mut room = room();
+    let count = |room: &mut RoomHarness, after: &str| {
+        room.send_iq(BOB, "get", &request(&format!("after='{after}'"), &[])).sent().concat()
+    };
+    let firing = format!("{URGENT}<firing xmlns='urn:warren:alerts:0'/>");
+    let first = write(&mut room, ALICE, "Disk", &firing);
+    let second = write(&mut room, ALICE, "Pump", &firing);
+    assert_eq!(inbox(&mut room, "", &[]), [""; 0]);
+    let result = count(&mut room, &second);
+    assert!(result.contains("<alerts paging='2' acknowledged='0' quiet='0'/>"), "{result}");
+
+    let reaction = format!("<reactions xmlns='{}' id='{first}'><reaction>✅</reaction></reactions>", ns::REACTIONS);
+    room.send_message(BOB, &reaction);
+    let result = count(&mut room, &second);
+    assert!(result.contains("<alerts paging='1'"), "{result}");
+
+    for id in ["Disk", "Pump"] {
+        write(
+            &mut room,
+            ALICE,
+            &format!("{id} is fine"),
+            &format!("<resolved xmlns='urn:warren:alerts:0' id='{id}'/>"),
+        );
+    }
+    let result = count(&mut room, &second);
+    assert!(!result.contains("<alerts"), "{result}");
 }
 
 #[test]

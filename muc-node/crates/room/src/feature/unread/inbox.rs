@@ -27,7 +27,7 @@ pub(super) struct Inbox {
     known: BTreeMap<Seq, Box<str>>,
     items: BTreeMap<Seq, Item>,
     /// The messages to which the reader has reacted.
-    acknowledged: BTreeSet<Box<str>>,
+    reacted: BTreeSet<Box<str>>,
 }
 
 impl Inbox {
@@ -64,12 +64,12 @@ impl Inbox {
         self.known.range(..before).next_back().map(|(seq, _)| *seq)
     }
 
-    pub(super) fn acknowledge(&mut self, id: Box<str>) {
-        self.acknowledged.insert(id);
+    pub(super) fn note_reaction(&mut self, id: Box<str>) {
+        self.reacted.insert(id);
     }
 
-    pub(super) fn is_acknowledged(&self, row: &LogRow, info: &RoomInfo) -> bool {
-        !self.acknowledged.is_empty() && self.acknowledged.contains(&info.id_of(row))
+    pub(super) fn has_reaction(&self, row: &LogRow, info: &RoomInfo) -> bool {
+        !self.reacted.is_empty() && self.reacted.contains(&info.id_of(row))
     }
 
     /// Rows must be added from the newest to the oldest.
