@@ -110,6 +110,8 @@ pub struct Fmuc {
     pub archive_only: bool,
     /// The message was written while the room was semi-anonymous, so only moderators may learn its author.
     pub anonymous: bool,
+    /// The sender no longer pages for the message's alerts.
+    pub has_ended: bool,
     /// The sender did not apply the receiver's ban of the user in `from`. If `from` is the receiving room itself, the
     /// sender instead kept a message that the receiver's moderators had removed.
     pub removal_ignored: bool,
@@ -228,6 +230,7 @@ impl Fmuc {
                     parsed.mentions.push(parse_mention(&child));
                 }
                 ("anonymous", ns::WARREN_FMUC) => parsed.anonymous = true,
+                ("ended", ns::WARREN_FMUC) => parsed.has_ended = true,
                 ("past", ns::WARREN_FMUC) => parsed.archive_only = true,
                 ("kept", ns::WARREN_FMUC) => parsed.removal_ignored = true,
                 ("people", ns::WARREN_FMUC) => {

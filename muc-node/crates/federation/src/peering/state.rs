@@ -81,6 +81,11 @@ impl<S: Default> Peering<S> {
         }
     }
 
+    /// Whether an attempt to connect has failed since the peering was last up.
+    pub fn has_failed_to_connect(&self) -> bool {
+        self.reconnect.has_failed()
+    }
+
     /// Whether this room should give up on this peer and try its next configured upstream room. If the peering had been
     /// up for a while (`was_stable`), `after` is how long the outage must last first. Otherwise one failed attempt to
     /// join is enough.

@@ -15,11 +15,13 @@
 //! - `outbound`: sends new log entries
 //! - `resync`: resends the entries that a peer has missed, from the position that [`resumption`](super::resumption) has chosen
 //! - `early`: messages that overtake a backlog
+//! - `ended`: entries for which no site is to page
 //! - `recall`: takes a retracted message out of a link's queue
 //! - `replica`: primary-replica mode
 //! - `unlogged`: private messages and kicks, which bypass the room log
 
 mod early;
+mod ended;
 mod held_messages;
 mod inbound;
 mod ingest;
@@ -33,6 +35,7 @@ mod unlogged;
 mod watermarks;
 
 pub(super) use early::{EarlyCopies, Overtaking, accepts_early_copies};
+pub(super) use ended::EndedEntries;
 pub(super) use held_messages::HeldMessages;
 pub(crate) use inbound::advanced_subject_time;
 pub use ingest::digest;

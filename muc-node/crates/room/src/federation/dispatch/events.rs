@@ -157,7 +157,7 @@ impl Federation<'_> {
             // No declaration loads this room, and it must stay joined.
             || self.room.info.policy().has_uplink_from_form()
             || self.room.conversation().is_conversation_busy()
-            || self.room.features.push.has_urgent_messages()
+            || crate::feature::alert::keeps_loaded(self.room)
             || crate::feature::retract::has_hidden_texts(self.room)
             || self.room.federation.sharing.has_unstored_bans()
             || self.room.peer_features.offers.keeps_loaded(&self.room.info);

@@ -102,6 +102,13 @@ impl Audits {
         self.peers.get(peer).map(|audit| &audit.ledger)
     }
 
+    /// Whether the room is about to compare its whole archive with that of `peer`.
+    pub(super) fn will_compare_soon(&self, peer: &BareJid, now: Duration) -> bool {
+        self.peers.get(peer).is_some_and(|audit| {
+            audit.ledger.must_compare && audit.starts_at.is_some_and(|at| at <= now + SHORT_DELAY_AFTER_SYNC)
+        })
+    }
+
     /// See [`Ledger::intact_since`]. For a new source, or one without an audit, the other peers stand in.
     pub(super) fn intact_since(&self, source: &BareJid) -> Option<UnixMs> {
         let of_any = || self.peers.values().filter_map(|audit| audit.ledger.intact_since).max();

@@ -436,6 +436,21 @@ impl Repair<'_> {
     }
 }
 
+impl Room {
+    /// Whether the room is fetching lost entries from `source`, or is about to.
+    pub(crate) fn awaits_repair(&self, source: &BareJid) -> bool {
+        let repairs = &self.peer_features.repairs;
+        let is_connected = self.federation.is_up(source) || self.topology().is_reached_through_equal_site(source);
+        let is_pulling = match repairs.pulls.get(source) {
+            Some(pull) if pull.is_called() => return true,
+            // A pull from an equal site may be waiting for another one.
+            Some(pull) => pull.session.is_some() || pull.is_busy() && self.info.policy().is_equal(source),
+            None => self.info.site().recovery.is_some(),
+        };
+        is_connected && (is_pulling || repairs.audits.will_compare_soon(source, self.outbox.now().mono))
+    }
+}
+
 impl Repairs {
     /// Whether the site is recovering, and this room does not have the messages of `source` yet.
     pub(in crate::federation) fn is_recovering_from(&self, site: &Site, source: &BareJid) -> bool {

@@ -153,6 +153,9 @@ impl Sequence<'_> {
                 mentions: mention::decide(self.room.view(), source, &content, kind),
             }),
         };
+        if fmuc.has_ended {
+            self.room.federation.ended.insert(self.room.log.head().next(), peer, self.now.mono);
+        }
         let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));
         attach_files(self.room, &logged, &file_source);
         self.room.status().record_arrival(&logged);

@@ -11,7 +11,7 @@ use warren_model::{LogKind, LogRow, RecordRow, Seq};
 use warren_xmpp::{Content, ns};
 
 use super::{Overtaking, PositionRecord};
-use crate::feature::{alert, retract, urgent};
+use crate::feature::{retract, urgent};
 use crate::federation::sequence::SequenceSender;
 use crate::federation::sequence::ingest::digest;
 use crate::payload::{Message, Payload};
@@ -37,7 +37,7 @@ pub(super) struct Candidate {
     pub ingress: Option<BareJid>,
     /// The position at which peers get the message in sequence. `None` while it awaits its turn.
     pub turn: Option<Seq>,
-    /// The version that this message corrects, retracts or resolves. A peer must have that version first.
+    /// The version that this message corrects or retracts. A peer must have that version first.
     pub follows: Option<Seq>,
     /// A hash of the author and the original `id` attribute, which all versions of a message share.
     pub family: u64,
@@ -102,16 +102,6 @@ impl Candidates {
         Some(seq)
     }
 
-    /// Supersedes the urgent messages that `content` resolves. Returns the position of the newest.
-    fn resolve(&mut self, author: Option<&Jid>, content: &Content, outbox: &mut Outbox) -> Option<Seq> {
-        let mut newest = None;
-        for id in alert::resolved_ids(content) {
-            let superseded = self.supersede(family_of(author, &id), outbox);
-            newest = newest.max(superseded.filter(|seq| self.urgent.contains_key(seq)));
-        }
-        newest
-    }
-
     fn insert(&mut self, seq: Seq, candidate: Candidate, priority: Priority, outbox: &mut Outbox) {
         if priority == Priority::Urgent {
             candidate.insert(seq, &mut self.urgent, MAX_URGENT_CANDIDATES, outbox);
@@ -173,23 +163,17 @@ impl SequenceSender<'_> {
             return false;
         }
         let retracts_urgent = retracted.is_some() && candidates.urgent.values().any(|it| it.family == family);
-        let resolved = if has_header || target.is_some() {
-            None
+        let priority = if retracts_urgent || has_header && self.admits_urgent(row.ingress.as_ref()) {
+            Priority::Urgent
+        } else if message.early || is_live && wire::delay_stamp(&content).is_none() {
+            Priority::Live
         } else {
-            candidates.resolve(row.jid.as_ref(), &content, self.room.outbox)
+            return false;
         };
-        let priority =
-            if retracts_urgent || resolved.is_some() || has_header && self.admits_urgent(row.ingress.as_ref()) {
-                Priority::Urgent
-            } else if message.early || is_live && wire::delay_stamp(&content).is_none() {
-                Priority::Live
-            } else {
-                return false;
-            };
         let candidate = Candidate {
-            follows: target.and(previous).or(resolved),
-            // Only one retraction or resolution inherits the urgency, which would otherwise escape the sender's rate limit.
-            is_superseded: retracted.is_some() || resolved.is_some(),
+            follows: target.and(previous),
+            // Only one retraction inherits the urgency, which would otherwise escape the sender's rate limit.
+            is_superseded: retracted.is_some(),
             ..Candidate::new(self.room.info, row, message, family)
         };
         self.room.federation.early.candidates.insert(row.seq, candidate, priority, self.room.outbox);
