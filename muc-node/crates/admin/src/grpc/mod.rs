@@ -22,12 +22,13 @@ mod proto {
     include!("../../proto/warren.admin.v1.rs");
 }
 
-/// The maximum size of a client's request, or of the input of a task (work that one node sends to another).
+/// The maximum size of a client's request.
 const MAX_REQUEST_BYTES: usize = 1 << 20;
 /// The maximum size of one reply. The largest reply is a message in an export, which contains its stanza twice,
 /// JSON-escaped.
 const MAX_REPLY_BYTES: usize = 8 << 20;
-/// The maximum size of a task's output, which may describe every room of a node.
-const MAX_TASK_OUTPUT_BYTES: usize = 64 << 20;
+/// The maximum size of the input or the output of a task (work that one node sends to another). The input may be a
+/// webhook's notification, and the output may describe every room of a node.
+const MAX_TASK_BYTES: usize = 64 << 20;
 /// The allowance for protobuf framing, which is added to a payload limit to get the gRPC message limit.
 const FRAMING_BYTES: usize = 64;

@@ -13,7 +13,7 @@ use super::connect::Target;
 use super::proto::tasks_client::TasksClient;
 use super::proto::tasks_server::{Tasks, TasksServer};
 use super::proto::{TaskRequest, TaskResponse, task_response};
-use super::{FRAMING_BYTES, MAX_REQUEST_BYTES, MAX_TASK_OUTPUT_BYTES, codec};
+use super::{FRAMING_BYTES, MAX_TASK_BYTES, codec};
 use crate::Error;
 
 /// Runs the tasks that other nodes send.
@@ -24,7 +24,7 @@ pub trait TaskHandler: Send + Sync + 'static {
 
 /// Returns the gRPC routes for tasks. They are served on the mesh listener, to which the other nodes connect.
 pub fn task_routes(handler: impl TaskHandler) -> Routes {
-    Routes::new(TasksServer::new(Adapter(handler)).max_decoding_message_size(MAX_REQUEST_BYTES))
+    Routes::new(TasksServer::new(Adapter(handler)).max_decoding_message_size(MAX_TASK_BYTES + FRAMING_BYTES))
 }
 
 struct Adapter<H>(H);
@@ -34,7 +34,7 @@ impl<H: TaskHandler> Tasks for Adapter<H> {
     async fn run(&self, request: Request<TaskRequest>) -> Result<Response<TaskResponse>, Status> {
         let TaskRequest { name, input } = request.into_inner();
         let output = self.0.run(name, input).await;
-        let result = match output.and_then(|output| codec::check_size("result", output, MAX_TASK_OUTPUT_BYTES)) {
+        let result = match output.and_then(|output| codec::check_size("result", output, MAX_TASK_BYTES)) {
             Ok(output) => task_response::Result::Output(output),
             Err(error) => task_response::Result::Error(codec::encode_error(&error)),
         };
@@ -53,7 +53,7 @@ impl TaskClient {
     /// Creates a client for the mesh listener at `address` (`HOST:PORT`). Must be called within a Tokio runtime.
     pub fn new(address: &str, security: ClientSide) -> Self {
         let target = Arc::new(Target::Tcp(address.to_owned(), security));
-        let inner = TasksClient::new(target.channel()).max_decoding_message_size(MAX_TASK_OUTPUT_BYTES + FRAMING_BYTES);
+        let inner = TasksClient::new(target.channel()).max_decoding_message_size(MAX_TASK_BYTES + FRAMING_BYTES);
         Self { inner, target }
     }
 
