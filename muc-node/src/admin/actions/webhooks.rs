@@ -35,6 +35,9 @@ pub(crate) async fn create(
     out: &Sink,
 ) -> Result<String, Error> {
     let base = context.accounts()?.public_url()?.unwrap_or_default();
+    if let Some(error) = urgent_severities.iter().find_map(|entry| UrgentPosts::check_severity(entry).err()) {
+        return Err(Error::new(ErrorKind::Invalid, format!("{error}: {}", UrgentPosts::SEVERITY_REMEDY)));
+    }
     let urgent = match (urgent, urgent_severities.is_empty()) {
         (true, false) => {
             return Err(Error::new(ErrorKind::Invalid, "make either all posts urgent, or some severities"));
