@@ -9,9 +9,10 @@ use anyhow::Context;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use jid::{BareJid, FullJid};
-use warren_accounts::{Accounts, Database, Exchange, Host, Threads};
+use warren_accounts::{Accounts, Database, Exchange, Host, Receipt, Threads};
 use warren_gateway::{Login, Reachability, SaslStep};
 use warren_model::clock_guard::Reading;
+use warren_model::notification::PageReport;
 use warren_model::people::{Names, People};
 use warren_model::push::Push;
 use warren_model::{Blocklists, Groups};
@@ -138,8 +139,13 @@ impl Host for NodeHost {
         self.push.count_dropped();
     }
 
-    fn push(&self, push: Push) {
-        self.push.enqueue(push);
+    fn push(&self, push: Push, receipt: Option<Receipt>) {
+        self.push.enqueue(push, receipt);
+    }
+
+    fn report_page(&self, room: BareJid, report: PageReport) -> BoxFuture<'_, ()> {
+        let input = Input::Paged(room, report);
+        Box::pin(async { self.control.run(|driver| driver.submit(input)).await.unwrap_or_default() })
     }
 
     fn read_clock(&self) -> Reading {

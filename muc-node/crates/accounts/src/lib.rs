@@ -61,6 +61,7 @@ use warren_admin::ErrorKind;
 pub use warren_crds::password::MIN_PASSWORD_CHARS;
 pub use warren_gateway::account::Avatar;
 use warren_model::clock_guard::Reading;
+use warren_model::notification::PageReport;
 use warren_model::people::{Names, People};
 use warren_model::push::Push;
 use warren_model::{Blocklists, ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
@@ -86,7 +87,7 @@ pub use self::names::{WARNING_LABEL, derive_nick, suggest_username};
 pub use self::oidc::{DueRefresh, OidcLogin, Refresh, RetryBounds, TokenFate};
 use self::online::Online;
 use self::pool::Pool;
-pub use self::push::is_secret_item;
+pub use self::push::{PAGE_RETRY_DELAY, Receipt, is_secret_item};
 pub use self::self_service::BrowserSession;
 use self::throttle::Throttle;
 pub use self::webhooks::{ListedWebhook, new_webhook_token};
@@ -223,8 +224,10 @@ pub trait Host: Send + Sync {
     fn send_to_room(&self, stanza: Bytes);
     /// Passes a session's stanza on to the room of a conversation, which acknowledges it.
     fn forward(&self, stanza: Stanza);
-    /// Queues a notification for a push service.
-    fn push(&self, push: Push);
+    /// Queues a notification for a push service. A page comes with a receipt.
+    fn push(&self, push: Push, receipt: Option<Receipt>);
+    /// Passes the outcome of a page to its room.
+    fn report_page(&self, room: BareJid, report: PageReport) -> BoxFuture<'_, ()>;
     /// Counts a notification whose recipients could not be looked up.
     fn count_dropped_notification(&self);
     /// Reports how long the oldest unfinished request has been waiting.
@@ -367,6 +370,7 @@ impl Accounts {
         runtime.spawn(known_networks::store_after_logins(accounts.clone()));
         runtime.spawn(receive(accounts.clone()));
         runtime.spawn(positions::serve(accounts.clone()));
+        runtime.spawn(push::send_reports(accounts.clone()));
         runtime.spawn(queues::report_delay(accounts.clone()));
         let (stop, stopped) = oneshot::channel();
         let stopping = accounts.clone();

@@ -5,6 +5,7 @@ mod choices;
 mod filter;
 mod lost_topics;
 mod pacing;
+mod pages;
 mod seen;
 mod targets;
 
@@ -18,7 +19,8 @@ use std::time::Duration;
 use jid::BareJid;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, oneshot};
-use tokio::time::{Instant, sleep, sleep_until, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
+use warren_model::UnixMs;
 use warren_model::gcra::{Keyed, Rate};
 use warren_model::notification::{Notification, PushRequest, Reason};
 use warren_model::push::Push;
@@ -26,7 +28,9 @@ use warren_os::clock;
 
 pub(super) use self::choices::follower_groups;
 pub(super) use self::lost_topics::{Losses, revoke_topic};
-use self::pacing::{COMBINING_PERIOD, Pacer};
+use self::pages::Pages;
+pub(super) use self::pages::send_reports;
+pub use self::pages::{PAGE_RETRY_DELAY, Receipt};
 pub(super) use self::targets::has_topic;
 pub use self::targets::is_secret_item;
 use super::{Account, Accounts, Error, Host, Result, address, name_of};
@@ -39,14 +43,14 @@ const MAX_WAITING_RECIPIENTS: u32 = 200_000;
 /// The number of recipients that take as much memory as a notification's text.
 const RECIPIENTS_PER_TEXT: usize = 40;
 /// Requests take turns after this many recipients.
-const PAGE_RECIPIENTS: usize = 512;
+const BATCH_RECIPIENTS: usize = 512;
 const TEST_RATE: Rate = Rate::per_minute(5);
 
 pub(super) struct State {
     runtime: Handle,
     urgent: Queue,
     ordinary: Queue,
-    pacer: Mutex<Pacer>,
+    pages: Arc<Pages>,
     tests: Mutex<Keyed<BareJid>>,
 }
 
@@ -55,7 +59,7 @@ type Recheck = (Push, oneshot::Sender<Result<bool>>);
 
 struct Queue {
     capacity: Arc<Semaphore>,
-    /// Each queue has at most one read at the store, so an urgent page waits for at most one ordinary page.
+    /// Each queue has at most one read at the store, so a page waits for at most one batch of ordinary notifications.
     turn: tokio::sync::Mutex<()>,
     rechecks: Mutex<Vec<Recheck>>,
     /// Limits the log to one line for each run of dropped requests.
@@ -85,18 +89,16 @@ impl Queue {
     fn report_drop(&self, host: &dyn Host) {
         host.count_dropped_notification();
         if !self.is_dropping.swap(true, Ordering::Relaxed) {
-            tracing::warn!("dropping push notifications, because the store is too slow or unreachable");
+            tracing::warn!(
+                "dropping push notifications and delaying pages, because the store is too slow or unreachable"
+            );
         }
     }
 }
 
 impl State {
     pub fn new(runtime: Handle) -> Self {
-        Self { runtime, urgent: Queue::new(), ordinary: Queue::new(), pacer: Mutex::default(), tests: Mutex::default() }
-    }
-
-    fn pacer(&self) -> MutexGuard<'_, Pacer> {
-        self.pacer.lock().unwrap_or_else(PoisonError::into_inner)
+        Self { runtime, urgent: Queue::new(), ordinary: Queue::new(), pages: Arc::default(), tests: Mutex::default() }
     }
 
     fn queue(&self, notification: &Notification) -> &Queue {
@@ -105,13 +107,17 @@ impl State {
 }
 
 impl Accounts {
-    /// Notifies those recipients who want the notification and have not seen the message. Does not block.
+    /// Notifies those recipients who want the notification. Does not block. The outcome of a page goes to
+    /// [`Host::report_page`].
     pub fn notify(&self, request: PushRequest) {
         let notification = request.notification.clone();
         let queue = self.0.push.queue(&notification);
-        let cost = request.recipients.len() + (1 + request.earlier.len()) * RECIPIENTS_PER_TEXT;
-        let cost = u32::try_from(cost).unwrap_or(u32::MAX);
+        let cost = u32::try_from(request.recipients.len() + RECIPIENTS_PER_TEXT).unwrap_or(u32::MAX);
         let Ok(place) = queue.capacity.clone().try_acquire_many_owned(cost.min(MAX_WAITING_RECIPIENTS)) else {
+            if let Some(due) = request.due {
+                let users = request.recipients.into_iter().map(|(user, _)| user);
+                self.0.push.pages.report(&notification.room, due, Some(PAGE_RETRY_DELAY), users);
+            }
             return queue.report_drop(&*self.0.host);
         };
         let accounts = self.clone();
@@ -128,79 +134,65 @@ impl Accounts {
     }
 
     async fn handle_push_request(&self, request: PushRequest) -> Result<()> {
-        let PushRequest { notification, mut recipients, present, earlier } = request;
+        let PushRequest { notification, mut recipients, present, due } = request;
         // A slow push service may not reach the end of the list, which must then differ in the next attempt.
         let hasher = RandomState::new();
         recipients.sort_by_cached_key(|(user, reason)| (Reverse(*reason), hasher.hash_one(user)));
-        let read_by = Instant::now() + READING_DELAY;
-        // After a restart, a room can repeat a notification before the accounts have the configuration.
-        drop(self.0.settings.clone().wait_for(Option::is_some).await);
-        let is_new = notification.attempt == 1 && notification.id.is_some();
-        let (occupants, others): (Vec<_>, Vec<_>) =
-            recipients.into_iter().partition(|(user, _)| is_new && present.contains(user));
-        let mut notifications = Vec::new();
-        for notification in [notification].into_iter().chain(earlier) {
-            notifications.push(self.tell_author_apart(notification).await?);
+        if let Some(due) = due {
+            return self.page(notification, recipients, due).await;
         }
-        self.push_to(&notifications, others, Self::admit_page).await?;
+        let read_by = Instant::now() + READING_DELAY;
+        let (occupants, others): (Vec<_>, Vec<_>) =
+            recipients.into_iter().partition(|(user, _)| notification.id.is_some() && present.contains(user));
+        let notification = self.prepare(notification).await?;
+        self.push_to(&notification, &others).await?;
         if !occupants.is_empty() {
             sleep_until(read_by).await;
-            self.push_to(&notifications, occupants, Self::admit_page).await?;
+            self.push_to(&notification, &occupants).await?;
         }
         Ok(())
     }
 
-    /// Selects for each recipient the first of `notifications` that passes the filter, and sends it if `admit` agrees.
-    async fn push_to(
-        &self,
-        notifications: &[Arc<Notification>],
-        mut recipients: Vec<(BareJid, Reason)>,
-        admit: fn(&Self, &Push) -> bool,
-    ) -> Result<()> {
-        for notification in notifications {
-            // One decision covers all devices of an account.
-            let mut admitted = HashMap::new();
-            for page in recipients.chunks(PAGE_RECIPIENTS) {
-                let _turn = self.0.push.queue(notification).turn.lock().await;
-                for push in self.select_pushes(notification.clone(), page.to_vec()).await? {
-                    if *admitted.entry(push.account.clone()).or_insert_with(|| admit(self, &push)) {
-                        self.0.host.push(push);
-                    }
+    async fn prepare(&self, notification: Arc<Notification>) -> Result<Arc<Notification>> {
+        // After a restart, a room can request a page before the accounts have the configuration.
+        drop(self.0.settings.clone().wait_for(Option::is_some).await);
+        self.tell_author_apart(notification).await
+    }
+
+    async fn push_to(&self, notification: &Arc<Notification>, recipients: &[(BareJid, Reason)]) -> Result<()> {
+        for batch in recipients.chunks(BATCH_RECIPIENTS) {
+            let _turn = self.0.push.ordinary.turn.lock().await;
+            for push in self.select_pushes(notification.clone(), batch.to_vec()).await? {
+                self.0.host.push(push, None);
+            }
+        }
+        Ok(())
+    }
+
+    async fn page(&self, page: Arc<Notification>, mut recipients: Vec<(BareJid, Reason)>, due: UnixMs) -> Result<()> {
+        let now = clock::boot();
+        let mut receipts = Vec::new();
+        recipients.retain(|(user, _)| {
+            let Some(receipt) = self.0.push.pages.admit(user, &page, due, now) else { return false };
+            receipts.push((name_of(user), receipt));
+            true
+        });
+        if recipients.is_empty() {
+            return Ok(());
+        }
+        let page = self.prepare(page).await?;
+        for batch in recipients.chunks(BATCH_RECIPIENTS) {
+            let _turn = self.0.push.urgent.turn.lock().await;
+            let pushes = self.select_pushes(page.clone(), batch.to_vec()).await?;
+            let receipts: HashMap<_, _> = receipts.drain(..batch.len()).collect();
+            for push in pushes {
+                if let Some(receipt) = receipts.get(&push.account).and_then(|it| it.for_device(&push.target)) {
+                    self.0.host.push(push, Some(receipt));
                 }
             }
-            recipients.retain(|(user, _)| !admitted.contains_key(&name_of(user)));
+            receipts.into_values().for_each(Receipt::dismiss);
         }
         Ok(())
-    }
-
-    /// Applies the limits on pages. A page above them is sent later, combined with others.
-    fn admit_page(&self, push: &Push) -> bool {
-        if !push.notification.is_urgent {
-            return true;
-        }
-        let mut pacer = self.0.push.pacer();
-        let is_scheduled = pacer.has_excess();
-        let is_admitted = pacer.admit(&push.account, &push.notification, clock::boot());
-        if !is_admitted && !is_scheduled {
-            self.0.push.runtime.spawn(self.clone().send_combined_pages());
-        }
-        is_admitted
-    }
-
-    async fn send_combined_pages(self) {
-        sleep(COMBINING_PERIOD).await;
-        let combined = self.0.push.pacer().take_combined();
-        let send = async {
-            let settings = self.current_settings()?;
-            for (pages, accounts) in combined {
-                let users = accounts.iter().filter_map(|account| address(account, &settings.clients).ok());
-                self.push_to(&pages, users.map(|user| (user, Reason::Personal)).collect(), |_, _| true).await?;
-            }
-            Ok::<_, Error>(())
-        };
-        if !matches!(timeout(MAX_REQUEST_AGE, send).await, Ok(Ok(()))) {
-            self.0.push.urgent.report_drop(&*self.0.host);
-        }
     }
 
     pub(super) async fn select_pushes(

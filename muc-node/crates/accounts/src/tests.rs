@@ -37,6 +37,8 @@ struct Recorder {
     groups: Mutex<Arc<Groups>>,
     request_delay: Mutex<Duration>,
     pushes: Mutex<Vec<Push>>,
+    receipts: Mutex<Vec<(Push, Receipt)>>,
+    reports: Mutex<Vec<PageReport>>,
 }
 
 impl Host for Recorder {
@@ -56,8 +58,15 @@ impl Host for Recorder {
         self.output.lock().unwrap().push("dropped a notification".to_owned());
     }
 
-    fn push(&self, push: Push) {
+    fn push(&self, push: Push, receipt: Option<Receipt>) {
+        self.receipts.lock().unwrap().extend(receipt.map(|receipt| (push.clone(), receipt)));
         self.pushes.lock().unwrap().push(push);
+    }
+
+    fn report_page(&self, room: BareJid, report: PageReport) -> BoxFuture<'_, ()> {
+        assert_eq!(room.as_str(), ROOM);
+        self.reports.lock().unwrap().push(report);
+        Box::pin(async {})
     }
 
     fn report_lost_topics(&self, _: BTreeSet<String>) {}

@@ -43,6 +43,7 @@ impl Node {
             Input::Gateway(event) => direct::handle_event(self, event, now),
             Input::Read(read, result) => self.handle_read_result(read, result, now),
             Input::Store(completions) => self.handle_completions(completions, now),
+            Input::Paged(room, report) => self.host.report_page(&room, report, now),
             Input::Change { call, change } => self.calls(now).submit(call, change),
             Input::RequestReports { call, objects } => {
                 let local =

@@ -3,9 +3,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use jid::BareJid;
 use warren_control::{Change, ObjectReport};
 use warren_model::capacity::StoreSpace;
-use warren_model::notification::PushRequest;
+use warren_model::notification::{PageReport, PushRequest};
 use warren_model::people::{Names, PeerLists};
 use warren_model::{
     Batch, Blocklists, ClusterView, Completion, Groups, Incarnation, Lane, NamedStandby, ObjectName, Path, Query,
@@ -99,6 +100,8 @@ pub enum Input {
     /// The results of [`Request::Write`]s. The caller must pass all results of one group commit in a single input.
     /// After that input, the node assumes that it has queued every stanza that was waiting for the commit.
     Store(Vec<Completion>),
+    /// An outcome of a page that this room has requested with [`Request::Push`].
+    Paged(BareJid, PageReport),
     /// A call to apply or remove a configuration object. Results in a [`Request::CallResult`].
     Change {
         /// The call's id, which is returned with the result.
@@ -208,7 +211,8 @@ pub enum Request {
         /// The response, or the reason for the failure.
         result: Box<Result<admin::Response, admin::Error>>,
     },
-    /// Passes a push notification to the accounts. Its message is committed. The request has no result.
+    /// Passes a push notification to the accounts. Its message is committed. Each recipient of a page occurs in one
+    /// [`Input::Paged`].
     Push(PushRequest),
     /// Sends a frame to the given node of the cluster.
     Frame(Incarnation, Frame),

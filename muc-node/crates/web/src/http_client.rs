@@ -10,8 +10,8 @@ use hyper::body::Incoming;
 use hyper::header::{HeaderValue, RETRY_AFTER, USER_AGENT};
 use hyper::{Request, Response};
 use hyper_rustls::{ConfigBuilderExt, HttpsConnector, HttpsConnectorBuilder};
-use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::client::legacy::connect::proxy::Tunnel;
+use hyper_util::client::legacy::connect::{HttpConnector, capture_connection};
 use hyper_util::client::legacy::{Builder, Client};
 use hyper_util::client::proxy::matcher::Matcher;
 use hyper_util::rt::{TokioExecutor, TokioTimer};
@@ -25,6 +25,8 @@ use tokio_rustls::rustls::pki_types::pem::PemObject;
 use warren_store::CertificateVerifier;
 
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Includes the DNS lookup and the TLS handshake.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(8);
 const MAX_RESPONSE_BYTES: usize = 1 << 20;
 /// One response must not stop the refreshes of company logins for so long that they all end.
 const MAX_RETRY_AFTER: Duration = Duration::from_mins(15);
@@ -66,17 +68,32 @@ impl HttpClient {
     }
 
     /// An error never contains the URL's path, which can be a secret.
-    pub async fn send(&self, mut request: Request<Vec<u8>>) -> anyhow::Result<Response<Vec<u8>>> {
+    pub async fn send(&self, request: Request<Vec<u8>>) -> anyhow::Result<Response<Vec<u8>>> {
+        self.send_within(REQUEST_TIMEOUT, request).await
+    }
+
+    /// Like [`Self::send`], with another timeout. An unreachable server still fails after [`CONNECT_TIMEOUT`].
+    pub async fn send_within(
+        &self,
+        limit: Duration,
+        mut request: Request<Vec<u8>>,
+    ) -> anyhow::Result<Response<Vec<u8>>> {
         request
             .headers_mut()
             .insert(USER_AGENT, HeaderValue::from_static(concat!("warren/", env!("CARGO_PKG_VERSION"))));
+        let mut connection = capture_connection(&mut request);
+        let is_unreachable =
+            async { timeout(CONNECT_TIMEOUT, connection.wait_for_connection_metadata()).await.is_err() };
         let exchange = async {
             let (head, body) = self.connect_and_send(request.map(Full::from)).await?.into_parts();
             let body = Limited::new(body, MAX_RESPONSE_BYTES).collect().await.map_err(anyhow::Error::from_boxed)?;
             Ok(Response::from_parts(head, body.to_bytes().into()))
         };
-        let timed_out = |_| Err(anyhow!("no response within {} s", REQUEST_TIMEOUT.as_secs()));
-        timeout(REQUEST_TIMEOUT, exchange).await.unwrap_or_else(timed_out)
+        let timed_out = |_| Err(anyhow!("no response within {} s", limit.as_secs()));
+        tokio::select! {
+            result = timeout(limit, exchange) => result.unwrap_or_else(timed_out),
+            true = is_unreachable => Err(anyhow!("no connection within {} s", CONNECT_TIMEOUT.as_secs())),
+        }
     }
 
     async fn connect_and_send(&self, request: Request<Full<Bytes>>) -> anyhow::Result<Response<Incoming>> {

@@ -17,7 +17,7 @@ use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, MissedTickBehavior, interval};
-use warren_accounts::Error;
+use warren_accounts::{Error, Receipt};
 use warren_model::notification::Notification;
 use warren_model::push::{Push, Target};
 
@@ -58,9 +58,9 @@ impl PushSender {
         }))
     }
 
-    /// Never blocks. A notification that does not fit is dropped and counted.
-    pub fn enqueue(&self, push: Push) {
-        self.queues().add(push, Instant::now());
+    /// Never blocks. A notification that does not fit is dropped and counted. A page stays due in its room.
+    pub fn enqueue(&self, push: Push, receipt: Option<Receipt>) {
+        self.queues().add(push, receipt, Instant::now());
         self.0.enqueued.notify_one();
     }
 
@@ -101,6 +101,7 @@ pub(super) async fn run(sites: watch::Receiver<Arc<Website>>) {
             _ = ticks.tick() => {
                 let site = sites.borrow().clone();
                 sender.configure(&site);
+                sender.queues().evict(Instant::now());
                 site.services().host.set_push_failures(sender.queues().failures(Instant::now()));
             }
         }

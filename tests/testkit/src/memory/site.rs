@@ -11,7 +11,7 @@ use warren_control::{Change, RoomDeletion};
 use warren_mesh::Input as MemberInput;
 use warren_model::backlog::BacklogLimits;
 use warren_model::config::{ComponentConfig, S2sConfig, Transport};
-use warren_model::notification::PushRequest;
+use warren_model::notification::{PageReport, PushRequest};
 use warren_model::{
     Batch, Body, Completion, Epoch, FilesConfig, Generation, Lane, Now, Object, ObjectKind, ObjectName, PeerConfig,
     Retention, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits, ServiceTimers, Shard, Staff,
@@ -49,8 +49,10 @@ pub struct MemorySite {
     pub loses_write: fn(&Work) -> bool,
     /// Whether a single node starts with a random step of the epoch, as a real process does.
     pub has_random_epochs: bool,
-    /// The push notifications that the nodes have requested.
+    /// The push notifications that the push service has taken.
     pub pushes: Vec<PushRequest>,
+    /// If set, the push service is down, and each page fails with this time until its retry.
+    pub push_retry_after: Option<Duration>,
 }
 
 struct Running {
@@ -80,6 +82,7 @@ impl MemorySite {
             loses_write: |_| false,
             has_random_epochs: false,
             pushes: Vec::new(),
+            push_retry_after: None,
         }
     }
 
@@ -387,10 +390,7 @@ impl MemorySite {
                 running.admin_results.push(*result);
                 return Ok(None);
             }
-            Request::Push(request) => {
-                self.pushes.push(request);
-                return Ok(None);
-            }
+            Request::Push(request) => return Ok(self.push(request).map(|report| (index, report))),
             Request::Frame(to, frame) => {
                 let to = running.nodes.iter().position(|node| node.incarnation == to);
                 return Ok(to.map(|to| (to, Input::Frame(me, frame))));
@@ -403,6 +403,19 @@ impl MemorySite {
             Request::Fenced => bail!("{} reports that it was fenced by another owner", self.domain),
         };
         Ok(Some((index, input)))
+    }
+
+    /// Returns the report, if the request is for a page.
+    fn push(&mut self, request: PushRequest) -> Option<Input> {
+        let retry_after = self.push_retry_after;
+        let report = request.due.map(|due| {
+            let users = request.recipients.iter().map(|(user, _)| user.clone()).collect();
+            Input::Paged(request.notification.room.clone(), PageReport { due, users, retry_after })
+        });
+        if retry_after.is_none() {
+            self.pushes.push(request);
+        }
+        report
     }
 
     fn commit(&mut self, lane: Lane, work: Work) -> Result<Option<Completion>> {

@@ -53,8 +53,8 @@ pub(crate) fn follower_groups(
     rows: &[AccountRow],
 ) -> Result<HashMap<String, Vec<Group>>, StoreError> {
     let mut groups = HashMap::<_, Vec<_>>::new();
-    for page in rows.chunks(super::PAGE_RECIPIENTS) {
-        let names: Vec<String> = page.iter().map(|row| row.name.clone()).collect();
+    for batch in rows.chunks(super::BATCH_RECIPIENTS) {
+        let names: Vec<String> = batch.iter().map(|row| row.name.clone()).collect();
         let mut choices = Choices::read(db, &names)?;
         choices.retain(|_, choices| choices.rooms("all").next().is_some());
         let names: Vec<String> = choices.keys().cloned().collect();

@@ -43,14 +43,17 @@ pub(super) fn select(
 
     let Some(room) = db.room(&notification.room)? else { return Ok(Vec::new()) };
     let mut sources = vec![notification.room.clone()];
-    if let Some(id) = notification.id.as_deref() {
+    if notification.is_urgent {
+        // Only the room ends a page, so neither the log nor the read position matters.
+        if is_conversation(&notification.room) {
+            sources.extend(notification.sender.clone());
+        }
+    } else if let Some(id) = notification.id.as_deref() {
         let keys = Keys::new(&room.secret, &notification.room);
         let Some(entry) = find_message(db, room.id, &archive_ref(&keys, id))? else { return Ok(Vec::new()) };
-        if !notification.names_recipient || notification.attempt == 1 {
-            let message = LoggedMessage { room: room.id, keys: &keys, id, seq: entry.seq };
-            let positions = audience.items(db, Collection::Displayed, &notification.room)?;
-            audience.remove(message.seen_by(db, positions)?);
-        }
+        let message = LoggedMessage { room: room.id, keys: &keys, id, seq: entry.seq };
+        let positions = audience.items(db, Collection::Displayed, &notification.room)?;
+        audience.remove(message.seen_by(db, positions)?);
         sources.extend(entry.jid.map(jid::Jid::into_bare));
     }
     for source in &sources {

@@ -1,119 +1,262 @@
-//! Limits the pages that one person gets from this node, across all rooms, and combines the excess.
+//! Limits the pages that one person gets from this node, across all rooms.
+//!
+//! A refused page stays due in its room, which combines it with later ones and requests it again. Reminders never
+//! delay a first page.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::gcra::{Keyed, Rate};
+use warren_model::UnixMs;
 use warren_model::notification::Notification;
 
-/// The pages of one sender for one person. It is below [`RECIPIENT_RATE`], so that a flood delays no other sender.
-const SENDER_RATE: Rate = Rate::new(3, Duration::from_mins(3));
-const RECIPIENT_RATE: Rate = Rate::new(10, Duration::from_mins(5));
-/// How long the excess waits for more. With the reading delay, it stays below the maximum age of a request.
-pub(super) const COMBINING_PERIOD: Duration = Duration::from_secs(20);
-/// A combined page shows one message. The others replace it if it has been seen or removed meanwhile.
-const MAX_KEPT_PAGES: usize = 4;
+/// The sliding window to which all limits apply.
+pub(super) const WINDOW: Duration = Duration::from_mins(1);
+/// A sender pauses in a room for this long for each alert or message that its pages there have covered.
+const PAUSE_PER_ALERT: Duration = Duration::from_millis(500);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+/// It is below [`MAX_PAGES`], so that a flood delays no other sender.
+const MAX_PAGES_PER_SENDER: usize = 10;
+const MAX_PAGES: usize = 20;
+/// How often a waiting room asks whether its turn has come.
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// A room that stops asking for this long loses its place, because its alerts have ended.
+const PLACE_LIFETIME: Duration = Duration::from_secs(10);
+/// Further rooms wait behind these, in no order.
+const MAX_WAITING_ROOMS: usize = 256;
 
 #[derive(Default)]
-struct Excess {
-    messages: u64,
-    /// From the least to the most important.
-    pages: Vec<Arc<Notification>>,
+pub(super) struct Pacer(HashMap<BareJid, Person>);
+
+#[derive(Default)]
+struct Person {
+    /// Oldest first.
+    admitted: Vec<Request>,
+    /// The latest request of each room that the page limits have refused, in the order of their first refusals.
+    waiting: Vec<Request>,
 }
 
-/// A combined page, its replacements, and the names of the accounts that get it.
-pub(super) type Combined = (Vec<Arc<Notification>>, Vec<String>);
-
-#[derive(Default)]
-pub(super) struct Pacer {
-    /// By account and sender.
-    senders: Keyed<(String, Option<BareJid>)>,
-    recipients: Keyed<String>,
-    excess: HashMap<String, Excess>,
+struct Request {
+    page: Arc<Notification>,
+    due: UnixMs,
+    at: Duration,
 }
 
 impl Pacer {
-    /// Returns whether the page may be sent now. Otherwise, it waits for [`Self::take_combined`].
-    pub fn admit(&mut self, account: &str, page: &Arc<Notification>, now: Duration) -> bool {
-        let pair = (account.to_owned(), page.sender.clone());
-        if self.senders.get(&pair).fits_at(1, SENDER_RATE) <= now
-            && self.recipients.get(account).fits_at(1, RECIPIENT_RATE) <= now
-        {
-            self.senders.update(&pair, now, |limiter| limiter.charge(1, SENDER_RATE, now));
-            self.recipients.update(account, now, |limiter| limiter.charge(1, RECIPIENT_RATE, now));
-            return true;
+    /// Counts a page that may be sent now, or returns the time after which its room should ask again.
+    pub fn admit(
+        &mut self,
+        user: &BareJid,
+        page: &Arc<Notification>,
+        due: UnixMs,
+        now: Duration,
+    ) -> Result<(), Duration> {
+        let person = self.0.entry(user.clone()).or_default();
+        person.expire(now);
+        let pause = person.pause_ends_at(page).saturating_sub(now);
+        if !pause.is_zero() {
+            return Err(pause);
         }
-        let excess = self.excess.entry(pair.0).or_default();
-        excess.messages += page.count;
-        excess.pages.push(page.clone());
-        excess.pages.sort_by_key(|page| page.names_recipient);
-        if excess.pages.len() > MAX_KEPT_PAGES {
-            excess.pages.remove(0);
+        let request = Request { page: page.clone(), due, at: now };
+        let place = person.waiting.iter().position(|waiting| waiting.page.room == page.room);
+        if person.has_allowance(page, place.unwrap_or(person.waiting.len())) {
+            person.waiting.retain(|waiting| waiting.page.room != page.room);
+            person.admitted.push(request);
+            return Ok(());
         }
-        false
+        match place {
+            Some(place) => person.waiting[place] = request,
+            None if person.waiting.len() < MAX_WAITING_ROOMS => person.waiting.push(request),
+            None => {}
+        }
+        Err(POLL_INTERVAL)
     }
 
-    pub fn has_excess(&self) -> bool {
-        !self.excess.is_empty()
+    /// Forgets an admitted page that has reached no device.
+    pub fn refund(&mut self, user: &BareJid, room: &BareJid, due: UnixMs) {
+        if let Some(person) = self.0.get_mut(user) {
+            person.admitted.retain(|admitted| admitted.due != due || admitted.page.room != *room);
+        }
     }
 
-    /// Accounts with the same excess share one result, and thus the queries that check it.
-    pub fn take_combined(&mut self) -> Vec<Combined> {
-        let mut combined = BTreeMap::<_, Combined>::new();
-        for (account, Excess { messages, pages }) in &self.excess {
-            let identity: Vec<_> = pages.iter().map(Arc::as_ptr).collect();
-            let with_count = |page: &Arc<Notification>| Arc::new(Notification { count: *messages, ..(**page).clone() });
-            let (_, accounts) = combined
-                .entry((identity, *messages))
-                .or_insert_with(|| (pages.iter().rev().map(with_count).collect(), Vec::new()));
-            accounts.push(account.clone());
-        }
-        self.excess = HashMap::new();
-        combined.into_values().collect()
+    pub fn evict_idle(&mut self, now: Duration) {
+        self.0.retain(|_, person| {
+            person.expire(now);
+            !person.admitted.is_empty() || !person.waiting.is_empty()
+        });
     }
+}
+
+impl Person {
+    fn expire(&mut self, now: Duration) {
+        self.admitted.retain(|request| now < request.at + WINDOW);
+        self.waiting.retain(|request| now < request.at + PLACE_LIFETIME);
+    }
+
+    fn pause_ends_at(&self, page: &Notification) -> Duration {
+        let mut alerts = 0_u32;
+        let mut last_at = Duration::ZERO;
+        for Request { page: earlier, at, .. } in &self.admitted {
+            if earlier.room == page.room
+                && earlier.sender == page.sender
+                && (is_reminder(page) || !is_reminder(earlier))
+            {
+                alerts = alerts.saturating_add(u32::try_from(earlier.count).unwrap_or(u32::MAX));
+                last_at = *at;
+            }
+        }
+        last_at + PAUSE_PER_ALERT.saturating_mul(alerts).min(MAX_PAUSE)
+    }
+
+    /// Whether the limits leave a page after one for each of the first `rooms_ahead` waiting rooms. Reminders have an
+    /// allowance of their own, so that a flood of first pages cannot starve them.
+    fn has_allowance(&self, page: &Notification, rooms_ahead: usize) -> bool {
+        let mut by_sender = HashMap::<_, usize>::new();
+        for request in self.admitted.iter().chain(&self.waiting[..rooms_ahead]) {
+            if is_reminder(&request.page) == is_reminder(page) {
+                *by_sender.entry(&request.page.sender).or_default() += 1;
+            }
+        }
+        let total: usize = by_sender.values().map(|pages| MAX_PAGES_PER_SENDER.min(*pages)).sum();
+        total < MAX_PAGES && by_sender.get(&page.sender).is_none_or(|pages| *pages < MAX_PAGES_PER_SENDER)
+    }
+}
+
+fn is_reminder(page: &Notification) -> bool {
+    page.attempt > 1
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn page(sender: &str, text: &str) -> Arc<Notification> {
-        let sender: BareJid = format!("{sender}@example.org").parse().unwrap();
-        let blank = Notification::expired_login(sender.clone());
-        let names_recipient = text.starts_with('@');
-        Arc::new(Notification {
-            sender: Some(sender),
-            text: text.into(),
-            is_urgent: true,
-            names_recipient,
-            count: 1,
-            ..blank
-        })
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn jid(name: &str) -> BareJid {
+        format!("{name}@example.org").parse().unwrap()
     }
 
-    #[test]
-    fn flood_of_one_sender_is_combined_and_delays_no_other() {
+    /// A room that pages Ann for one sender. Times are in milliseconds.
+    struct Room {
+        page: Notification,
+        fired_at: Vec<u64>,
+        covered: usize,
+        retry_at: u64,
+        paged_at: Vec<u64>,
+        longest_delay: u64,
+    }
+
+    fn room(name: &str, sender: &str, fired_at: impl IntoIterator<Item = u64>) -> Room {
+        let page = Notification { sender: Some(jid(sender)), ..Notification::expired_login(jid(name)) };
+        let fired_at = fired_at.into_iter().collect();
+        Room { page, fired_at, covered: 0, retry_at: 0, paged_at: Vec::new(), longest_delay: 0 }
+    }
+
+    fn every(interval: u64, count: u64) -> impl Iterator<Item = u64> {
+        (0..count).map(move |n| n * interval)
+    }
+
+    /// Runs until pages have covered all alerts. The first rooms always ask first.
+    fn run(rooms: &mut [Room]) {
         let mut pacer = Pacer::default();
-        let mut sent = 0;
-        for n in 0..60 {
-            let page = page("eve", &if n == 9 { "@ann".to_owned() } else { n.to_string() });
-            sent += ["ann", "bob"].iter().filter(|account| pacer.admit(account, &page, Duration::ZERO)).count();
+        let ann = jid("ann");
+        for now in every(100, 12_000) {
+            for room in rooms.iter_mut().filter(|room| room.retry_at <= now) {
+                let count = room.fired_at.partition_point(|at| *at <= now) - room.covered;
+                if count == 0 {
+                    continue;
+                }
+                let page = Arc::new(Notification { count: count as u64, ..room.page.clone() });
+                if let Err(wait) = pacer.admit(&ann, &page, UnixMs(now), Duration::from_millis(now)) {
+                    room.retry_at = now + u64::try_from(wait.as_millis()).unwrap();
+                } else {
+                    room.longest_delay = room.longest_delay.max(now - room.fired_at[room.covered]);
+                    room.covered += count;
+                    room.paged_at.push(now);
+                }
+            }
         }
-        assert_eq!(sent, 2 * 3);
-        assert!(pacer.admit("ann", &page("siren", "fire"), Duration::ZERO));
-        let [(pages, accounts)] = &pacer.take_combined()[..] else { panic!("both have the same excess") };
-        assert_eq!(pages.iter().map(|page| &page.text).collect::<Vec<_>>(), ["@ann", "59", "58", "57"]);
-        assert_eq!((pages[0].count, accounts.len()), (57, 2));
-        assert!(!pacer.has_excess());
+        assert!(rooms.iter().all(|room| room.covered == room.fired_at.len()));
+    }
+
+    fn most_pages_in_a_minute(rooms: &[Room]) -> usize {
+        let times: Vec<u64> = rooms.iter().flat_map(|room| room.paged_at.clone()).collect();
+        times.iter().map(|start| times.iter().filter(|at| (*start..start + 60_000).contains(at)).count()).max().unwrap()
     }
 
     #[test]
-    fn many_senders_share_the_limit_of_the_recipient() {
+    fn storm_of_a_thousand_alerts_becomes_five_pages_and_delays_no_other_sender_or_room() {
+        let mut rooms =
+            [room("ops", "siren", every(60, 1000)), room("ops", "bob", [20_000]), room("db", "siren", [20_000])];
+        run(&mut rooms);
+        assert_eq!(rooms[0].paged_at.len(), 5);
+        assert_eq!(rooms.map(|room| room.longest_delay.div_ceil(1000)), [30, 0, 0]);
+    }
+
+    #[test]
+    fn each_of_ten_alerts_in_quick_succession_is_covered_within_five_seconds() {
+        for interval in every(100, 60) {
+            let mut one_room = [room("ops", "siren", every(interval, 10))];
+            let mut ten_rooms: Vec<_> =
+                every(interval, 10).zip(0..).map(|(at, n)| room(&n.to_string(), "siren", [at])).collect();
+            run(&mut one_room);
+            run(&mut ten_rooms);
+            assert!(one_room.iter().chain(&ten_rooms).all(|room| room.longest_delay <= 5000), "{interval}");
+        }
+    }
+
+    #[test]
+    fn flood_of_one_sender_in_many_rooms_is_bounded_and_starves_no_room() {
+        let mut rooms: Vec<_> = (0..30).map(|n| room(&n.to_string(), "eve", every(1000, 600))).collect();
+        rooms.push(room("ops", "siren", [90_000]));
+        run(&mut rooms);
+        assert_eq!(rooms.pop().unwrap().longest_delay, 0);
+        assert_eq!(most_pages_in_a_minute(&rooms), MAX_PAGES_PER_SENDER);
+        assert!(rooms.iter().all(|room| room.longest_delay < 200_000), "thirty rooms take turns in three minutes");
+    }
+
+    #[test]
+    fn many_senders_share_the_limit_of_the_person_in_turns() {
+        let mut rooms: Vec<_> = (0..40).map(|n| room(&n.to_string(), &n.to_string(), every(1000, 600))).collect();
+        run(&mut rooms);
+        assert_eq!(most_pages_in_a_minute(&rooms), MAX_PAGES);
+        assert!(rooms.iter().all(|room| room.longest_delay < 140_000), "forty rooms take turns in two minutes");
+    }
+
+    fn admit(pacer: &mut Pacer, name: &str, attempt: u8, count: u64, now: Duration) -> Result<(), Duration> {
+        let page = Notification { attempt, count, ..room(name, "siren", []).page };
+        pacer.admit(&jid("ann"), &page.into(), UnixMs(1), now)
+    }
+
+    #[test]
+    fn reminders_wait_for_first_pages_and_never_delay_them() {
         let mut pacer = Pacer::default();
-        let mut admit = |n: u32, seconds| pacer.admit("ann", &page(&n.to_string(), ""), Duration::from_secs(seconds));
-        assert_eq!((0..30).filter(|n| admit(*n, 0)).count(), 10);
-        assert!(admit(31, 30));
+        for n in 0..MAX_PAGES_PER_SENDER {
+            assert_eq!(admit(&mut pacer, &n.to_string(), 2, 1000, SECOND), Ok(()));
+        }
+        assert_eq!(admit(&mut pacer, "0", 1, 1000, SECOND), Ok(()));
+        assert_eq!(admit(&mut pacer, "ops", 1, 4, SECOND), Ok(()));
+        assert_eq!(admit(&mut pacer, "ops", 2, 1, SECOND), Err(2 * SECOND));
+    }
+
+    #[test]
+    fn page_that_reached_no_device_delays_nothing() {
+        let mut pacer = Pacer::default();
+        assert_eq!(admit(&mut pacer, "ops", 1, 1000, SECOND), Ok(()));
+        pacer.refund(&jid("ann"), &jid("ops"), UnixMs(1));
+        assert_eq!(admit(&mut pacer, "ops", 1, 1000, SECOND), Ok(()));
+        assert_eq!(admit(&mut pacer, "ops", 1, 1, SECOND), Err(MAX_PAUSE));
+    }
+
+    #[test]
+    fn rooms_that_stop_asking_lose_their_places() {
+        let mut pacer = Pacer::default();
+        let admitted = (0..1000).filter(|n| admit(&mut pacer, &n.to_string(), 1, 1, SECOND).is_ok());
+        assert_eq!(admitted.count(), MAX_PAGES_PER_SENDER);
+        assert_eq!(pacer.0[&jid("ann")].waiting.len(), MAX_WAITING_ROOMS);
+        assert_eq!(admit(&mut pacer, "ops", 1, 1, SECOND + WINDOW), Ok(()));
+        pacer.evict_idle(SECOND + 2 * WINDOW);
+        assert!(pacer.0.is_empty());
     }
 }

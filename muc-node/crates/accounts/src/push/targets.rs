@@ -111,7 +111,7 @@ impl Accounts {
 
     pub(super) fn send_last_push(&self, account: String, target: Target) -> Result<()> {
         let notification = Notification::expired_login(address(&account, &self.current_settings()?.clients)?).into();
-        self.0.host.push(Push { account, target, notification });
+        self.0.host.push(Push { account, target, notification }, None);
         Ok(())
     }
 

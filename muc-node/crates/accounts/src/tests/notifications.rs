@@ -1,8 +1,10 @@
 //! Which devices get a push.
 
+mod pages;
+
 use warren_model::notification::{Notification, PushRequest, Reason};
 use warren_model::push::Target;
-use warren_model::{Affiliation, RoomConfig};
+use warren_model::{Affiliation, NtfyConfig, RoomConfig};
 use warren_store::accounts::{CredentialKind, CredentialRow, ItemRow, SubscriptionRow};
 
 use super::*;
@@ -29,6 +31,7 @@ fn notification() -> Notification {
         text: "Brake failed".to_owned(),
         is_private: false,
         is_urgent: false,
+        is_alert: false,
         names_recipient: false,
         sender: None,
         is_anonymous: false,
@@ -98,7 +101,7 @@ async fn choices_from_another_node_select_the_notifications() {
 }
 
 #[tokio::test]
-async fn seen_message_is_not_pushed() {
+async fn seen_message_is_not_pushed_unless_it_pages() {
     let (_site, node) = subscribed_site().await;
     for (position, inbox, is_seen) in [
         ("m1", "", false),
@@ -115,25 +118,20 @@ async fn seen_message_is_not_pushed() {
              <inbox xmlns='urn:warren:unread:0'>{inbox}</inbox></displayed></item></publish></pubsub>"
         ))
         .await;
-        let repeat = Notification { attempt: 2, ..urgent() };
-        assert_eq!(node.notifies(repeat.clone(), Reason::Personal).await, !is_seen, "{position} {inbox}");
-        assert!(node.notifies(Notification { names_recipient: true, ..repeat }, Reason::Personal).await);
+        assert_eq!(node.notifies(notification(), Reason::Personal).await, !is_seen, "{position} {inbox}");
+        for attempt in [1, 2] {
+            assert!(node.notifies(Notification { attempt, ..urgent() }, Reason::Everyone).await, "{position} {inbox}");
+        }
     }
-    node.accounts.notify(PushRequest {
-        notification: urgent().into(),
-        recipients: vec![(ANN.parse().unwrap(), Reason::Personal)],
-        present: BTreeSet::new(),
-        earlier: vec![Notification { id: Some("m1".into()), ..urgent() }.into()],
-    });
-    let push = eventually("a push", || node.host.pushes.lock().unwrap().first().cloned()).await;
-    assert_eq!(push.notification.id.as_deref(), Some("m1"), "a combined notification names an unseen message");
 }
 
 #[tokio::test]
-async fn waiting_push_ends_with_its_message_or_the_access_to_it() {
+async fn waiting_push_ends_with_the_access_and_only_an_ordinary_one_with_its_message_or_a_block() {
     for event in ["retraction", "destruction", "room ban", "service ban", "block", "expiry"] {
         let (site, node) = subscribed_site().await;
-        let push = node.pushes(urgent(), Reason::Personal).await.remove(0);
+        let push = node.pushes(notification(), Reason::Personal).await.remove(0);
+        let page = Notification { sender: Some(rows::bare("romeo@montague.example")), ..urgent() };
+        let page = node.pushes(page, Reason::Personal).await.remove(0);
         let unsubscribed = Push { account: "bob".to_owned(), ..push.clone() };
         let checks = [&push, &unsubscribed, &push].map(|push| node.accounts.is_push_current(push));
         assert_eq!(futures::future::join_all(checks).await, [true, false, true].map(Ok));
@@ -150,6 +148,8 @@ async fn waiting_push_ends_with_its_message_or_the_access_to_it() {
             _ => drop(node.subscribe(Duration::ZERO).await),
         }
         assert!(!node.accounts.is_push_current(&push).await.unwrap(), "{event}");
+        let still_pages = matches!(event, "retraction" | "block");
+        assert_eq!(node.accounts.is_push_current(&page).await, Ok(still_pages), "{event}");
     }
 }
 
@@ -258,12 +258,11 @@ async fn urgent_message_reaches_ten_thousand_accounts_past_a_full_queue() {
     let mut users: Vec<_> = (0..COUNT).map(|n| (rows::bare(&format!("u{n}@example.org")), Reason::Everyone)).collect();
     users[COUNT - 1].1 = Reason::Personal;
     for notification in std::iter::repeat_n(notification(), 25).chain([urgent()]) {
-        let notification = notification.into();
         node.accounts.notify(PushRequest {
-            notification,
+            due: notification.is_urgent.then_some(UnixMs(1)),
+            notification: notification.into(),
             recipients: users.clone(),
             present: BTreeSet::new(),
-            earlier: Vec::new(),
         });
     }
     let last_urgent = eventually("the urgent pushes", || {

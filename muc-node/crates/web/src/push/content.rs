@@ -25,6 +25,7 @@ pub(super) fn for_browser(notification: Option<&Notification>) -> Value {
         "text": shorten(&notification.text, MAX_TEXT_BYTES),
         "private": notification.is_private,
         "urgent": notification.is_urgent,
+        "alert": notification.is_alert,
         "named": notification.names_recipient,
         "attempt": notification.attempt,
         "count": notification.count,
@@ -56,12 +57,7 @@ pub(super) fn for_ntfy(notification: Option<&Notification>, config: &NtfyConfig,
     if notification.attempt > 1 {
         title.push_str(" (reminder)");
     }
-    let author = shorten(&notification.author, MAX_NAME_BYTES);
-    let message = if config.include_text && !notification.text.is_empty() {
-        format!("{author}: {}", shorten(&notification.text, MAX_TEXT_BYTES))
-    } else {
-        format!("From {author}")
-    };
+    let message = ntfy_message(notification, config);
     let fragment = form_urlencoded::Serializer::new(String::new())
         .append_pair("room", notification.room.as_str())
         .extend_pairs(notification.id.as_deref().map(|id| ("message", id)))
@@ -73,6 +69,19 @@ pub(super) fn for_ntfy(notification: Option<&Notification>, config: &NtfyConfig,
         "priority": if notification.is_urgent { NTFY_MAX_PRIORITY } else { NTFY_DEFAULT_PRIORITY },
         "click": format!("{chat_url}#{fragment}"),
     })
+}
+
+/// An alert's name counts as its text, which the server may not be allowed to read.
+fn ntfy_message(notification: &Notification, config: &NtfyConfig) -> String {
+    let author = shorten(&notification.author, MAX_NAME_BYTES);
+    let text = shorten(&notification.text, MAX_TEXT_BYTES);
+    let shows_text = config.include_text && !text.is_empty();
+    match (notification.is_alert, shows_text) {
+        (true, true) => format!("{text}\nFrom {author}"),
+        (true, false) => format!("An alert from {author} is firing. Tap to read and acknowledge it."),
+        (false, true) => format!("{author}: {text}"),
+        (false, false) => format!("From {author}"),
+    }
 }
 
 fn shorten(text: &str, max_bytes: usize) -> String {
@@ -99,6 +108,7 @@ pub(super) mod tests {
             text: "brake failed".to_owned(),
             is_private: false,
             is_urgent: false,
+            is_alert: false,
             names_recipient: false,
             sender: None,
             is_anonymous: false,
@@ -124,6 +134,23 @@ pub(super) mod tests {
         assert_eq!(named["title"], "Urgent for you: Operations");
         assert_eq!(urgent["message"], "Ann: brake failed");
         assert_eq!(urgent["priority"], 5);
+    }
+
+    #[test]
+    fn page_for_alerts_says_what_happened_with_and_without_the_text() {
+        let text = "DiskFull: /var is full".to_owned();
+        let author = "Alertmanager · North".to_owned();
+        let page = Notification { is_urgent: true, is_alert: true, text, author, count: 83, ..notification() };
+        for (include_text, message) in [
+            (true, "DiskFull: /var is full\nFrom Alertmanager · North"),
+            (false, "An alert from Alertmanager · North is firing. Tap to read and acknowledge it."),
+        ] {
+            let config = NtfyConfig { url: String::new(), public_url: String::new(), token: None, include_text };
+            let post = for_ntfy(Some(&page), &config, "t", "");
+            assert_eq!(post["title"], "Urgent: Operations, and 82 more");
+            assert_eq!(post["message"], message);
+        }
+        assert_eq!(for_browser(Some(&page))["alert"], true);
     }
 
     #[test]

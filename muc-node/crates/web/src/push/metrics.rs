@@ -14,10 +14,13 @@ pub(super) enum Outcome {
     Refused,
     Expired,
     Overflow,
+    /// A page has left the queue for a temporary reason, and its room will request it again.
+    Postponed,
 }
 
 impl Outcome {
-    const ALL: [Self; 6] = [Self::Sent, Self::Obsolete, Self::Gone, Self::Refused, Self::Expired, Self::Overflow];
+    const ALL: [Self; 7] =
+        [Self::Sent, Self::Obsolete, Self::Gone, Self::Refused, Self::Expired, Self::Overflow, Self::Postponed];
 
     fn label(self) -> &'static str {
         match self {
@@ -27,6 +30,7 @@ impl Outcome {
             Self::Refused => "refused",
             Self::Expired => "expired",
             Self::Overflow => "overflow",
+            Self::Postponed => "postponed",
         }
     }
 }

@@ -2,13 +2,16 @@
 //!
 //! Each service has one queue for urgent notifications and one for the others. The queues share no limit, so neither a
 //! slow service nor a burst of ordinary notifications delays the rest.
+//!
+//! A page gets one attempt. Its room repeats it, because only the room knows whether it is still due.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use tokio::time::Instant;
+use warren_accounts::{PAGE_RETRY_DELAY, Receipt};
 use warren_model::backoff::Backoff;
-use warren_model::push::Push;
+use warren_model::push::{Push, Target};
 
 use super::metrics::{Outcome, PushMetrics};
 use super::service::Service;
@@ -18,6 +21,10 @@ use super::transport::Failure;
 const MAX_QUEUED_JOBS: usize = 20_000;
 /// The room checks access before a notification is queued, so this limits the age of that check.
 const MAX_WAIT: Duration = Duration::from_secs(30);
+/// A page that has waited this long returns to its room, because its alert may have ended.
+const MAX_PAGE_WAIT: Duration = Duration::from_secs(2);
+/// The time until the retry of a page that has been refused, for example because of a wrong token.
+const REFUSED_PAGE_DELAY: Duration = Duration::from_secs(30);
 /// The concurrent requests of one queue.
 pub(super) const MAX_URGENT_REQUESTS: usize = 32;
 const MAX_ORDINARY_REQUESTS: usize = 16;
@@ -40,9 +47,23 @@ const DROP_CAUSE: &str = "some were dropped, because the service did not accept 
 pub(super) struct Job {
     pub push: Push,
     pub queued_at: Instant,
+    /// Set for a page. Dropping the job leaves the page due.
+    receipt: Option<Receipt>,
     service: Service,
     serial: u64,
     backoff: Backoff,
+}
+
+impl Job {
+    fn expires_at(&self) -> Instant {
+        self.queued_at + if self.push.notification.is_urgent { MAX_PAGE_WAIT } else { MAX_WAIT }
+    }
+
+    fn postpone(self, wait: Duration) {
+        if let Some(receipt) = self.receipt {
+            receipt.postpone(wait);
+        }
+    }
 }
 
 pub(super) struct Queues {
@@ -59,6 +80,8 @@ struct ServiceState {
     unreachable: BTreeSet<String>,
     /// The cause and the time of the last failure, unless a success has followed it.
     failure: Option<(String, Instant)>,
+    /// The end of the `Retry-After` of a page, by the address of its device. It applies to later pages too.
+    retry_at: HashMap<String, Instant>,
 }
 
 #[derive(Default)]
@@ -89,13 +112,21 @@ impl Queues {
         Self { services: BTreeMap::new(), last_serial: 0, metrics }
     }
 
-    pub fn add(&mut self, push: Push, now: Instant) {
+    pub fn add(&mut self, push: Push, receipt: Option<Receipt>, now: Instant) {
         self.last_serial += 1;
         let service = Service::of(&push.target);
-        let job = Job { push, queued_at: now, service, serial: self.last_serial, backoff: Backoff::default() };
+        let job = Job { push, queued_at: now, receipt, service, serial: self.last_serial, backoff: Backoff::default() };
+        let is_page = job.push.notification.is_urgent;
+        let retry_at = self.services.get(&job.service).and_then(|state| state.retry_at.get(address(&job.push.target)));
+        if is_page && let Some(&at) = retry_at.filter(|at| now < **at) {
+            self.metrics.counter(&job.service, Outcome::Postponed).inc();
+            return job.postpone(at - now);
+        }
         let queue = self.queue_of(&job);
         if queue.waiting.len() + queue.running.len() < MAX_QUEUED_JOBS {
             queue.waiting.insert((now, job.serial), job);
+        } else if is_page {
+            self.metrics.counter(&job.service, Outcome::Postponed).inc();
         } else {
             queue.dropped_at = Some(now);
             self.metrics.counter(&job.service, Outcome::Overflow).inc();
@@ -113,7 +144,11 @@ impl Queues {
                     if state.unreachable.len() >= MIN_UNREACHABLE_ACCOUNTS { MAX_PROBING_REQUESTS } else { limit };
                 let is_paused = queue.paused_until.is_some_and(|until| now < until);
                 while let Some(first) = queue.waiting.first_entry() {
-                    if now > first.get().queued_at + MAX_WAIT {
+                    let is_expired = now > first.get().expires_at();
+                    if is_expired && first.get().push.notification.is_urgent {
+                        first.remove().postpone(Duration::ZERO);
+                        self.metrics.counter(service, Outcome::Postponed).inc();
+                    } else if is_expired {
                         first.remove();
                         queue.dropped_at = Some(now);
                         self.metrics.counter(service, Outcome::Expired).inc();
@@ -130,6 +165,9 @@ impl Queues {
 
     pub fn finish(&mut self, mut job: Job, result: &Result<(), Failure>, now: Instant) {
         self.observe(job.service.clone(), &job.push.account, result, now);
+        if let Some(receipt) = job.receipt.take() {
+            settle(receipt, &job.push.target, result);
+        }
         let queue = self.queue_of(&job);
         queue.running.remove(&job.serial);
         let outcome = match result {
@@ -137,9 +175,16 @@ impl Queues {
             Err(Failure::Obsolete) => Outcome::Obsolete,
             Err(Failure::Gone) => Outcome::Gone,
             Err(Failure::Refused(_)) => Outcome::Refused,
+            Err(Failure::Throttled(_, wait) | Failure::Unavailable(_, wait)) if job.push.notification.is_urgent => {
+                if !wait.is_zero() {
+                    let state = self.services.entry(job.service.clone()).or_default();
+                    state.retry_at.insert(address(&job.push.target).to_owned(), now + *wait);
+                }
+                Outcome::Postponed
+            }
             Err(Failure::Throttled(_, wait) | Failure::Unavailable(_, wait)) => {
                 let retry_at = now + job.backoff.advance(FIRST_RETRY_DELAY, MAX_RETRY_DELAY).max(*wait);
-                if retry_at <= job.queued_at + MAX_WAIT {
+                if retry_at <= job.expires_at() {
                     queue.waiting.insert((retry_at, job.serial), job);
                     return;
                 }
@@ -148,6 +193,13 @@ impl Queues {
             }
         };
         self.metrics.counter(&job.service, outcome).inc();
+    }
+
+    /// Forgets each `Retry-After` that has passed.
+    pub fn evict(&mut self, now: Instant) {
+        for state in self.services.values_mut() {
+            state.retry_at.retain(|_, at| now < *at);
+        }
     }
 
     /// Updates the state of a service from the result of a request.
@@ -172,7 +224,7 @@ impl Queues {
     /// The cause for each service that fails.
     pub fn failures(&self, now: Instant) -> BTreeMap<String, String> {
         let failures = self.services.iter().filter_map(|(service, state)| {
-            let cause = match (&state.failure, state.urgent.dropped_at.max(state.ordinary.dropped_at)) {
+            let cause = match (&state.failure, state.ordinary.dropped_at) {
                 (Some((cause, at)), _) if now < *at + FAILURE_LIFETIME => cause.as_str(),
                 (_, Some(at)) if now < at + DROP_LIFETIME => DROP_CAUSE,
                 _ => return None,
@@ -185,6 +237,7 @@ impl Queues {
     pub fn clear_failures(&mut self) {
         for state in self.services.values_mut() {
             state.failure = None;
+            state.retry_at.clear();
             state.ordinary.paused_until = None;
         }
     }
@@ -203,12 +256,29 @@ impl Queues {
     }
 }
 
+fn address(device: &Target) -> &str {
+    match device {
+        Target::Browser { endpoint, .. } => endpoint,
+        Target::Ntfy { topic } => topic,
+    }
+}
+
+fn settle(receipt: Receipt, device: &Target, result: &Result<(), Failure>) {
+    match result {
+        Ok(()) => receipt.confirm(device),
+        Err(Failure::Obsolete | Failure::Gone) => receipt.dismiss(),
+        Err(Failure::Refused(_)) => receipt.postpone(REFUSED_PAGE_DELAY),
+        Err(Failure::Throttled(_, wait) | Failure::Unavailable(_, wait)) => {
+            receipt.postpone(PAGE_RETRY_DELAY.max(*wait));
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::sync::Arc;
 
     use warren_model::notification::Notification;
-    use warren_model::push::Target;
 
     use super::*;
     use crate::push::content::tests::notification;
@@ -238,7 +308,7 @@ mod tests {
     }
 
     fn throttle(queues: &mut Queues, push: Push, wait: Duration, now: Instant) {
-        queues.add(push, now);
+        queues.add(push, None, now);
         let job = queues.start_due(now).remove(0);
         queues.finish(job, &Err(Failure::Throttled(String::new(), wait)), now);
     }
@@ -252,13 +322,13 @@ mod tests {
         let mut queues = Queues::new(PushMetrics::default());
         let now = Instant::now();
         for push in for_accounts(MAX_QUEUED_JOBS + 5, &ordinary()) {
-            queues.add(push, now);
+            queues.add(push, None, now);
         }
         assert_eq!(count(&queues, Outcome::Overflow), 5);
         assert_eq!(queues.failures(now)["ntfy"], DROP_CAUSE);
         assert_eq!(start(&mut queues, now).len(), MAX_ORDINARY_REQUESTS);
-        queues.add(to_browser(), now);
-        queues.add(urgent(), now);
+        queues.add(to_browser(), None, now);
+        queues.add(urgent(), None, now);
         assert_eq!(start(&mut queues, now), [urgent(), to_browser()]);
     }
 
@@ -268,8 +338,8 @@ mod tests {
         let mut now = Instant::now();
         let timed_out = Err(Failure::Unavailable("no response".to_owned(), Duration::ZERO));
         for round in 0..1080 {
-            for push in for_accounts(10, &urgent()) {
-                queues.add(push, now);
+            for push in for_accounts(10, &ordinary()) {
+                queues.add(push, None, now);
             }
             let jobs = queues.start_due(now);
             assert!(round == 0 || jobs.len() == MAX_PROBING_REQUESTS);
@@ -278,7 +348,7 @@ mod tests {
             for job in jobs {
                 queues.finish(job, &timed_out, now);
             }
-            assert!(queues.services[&Service::Ntfy].urgent.waiting.len() <= 50);
+            assert!(queues.services[&Service::Ntfy].ordinary.waiting.len() <= 50);
         }
         now += MAX_WAIT;
         assert_eq!(start(&mut queues, now), []);
@@ -286,7 +356,7 @@ mod tests {
         assert_eq!(queues.failures(now)["ntfy"], "no response");
         assert!(queues.failures(now + FAILURE_LIFETIME).is_empty());
 
-        queues.add(urgent(), now);
+        queues.add(ordinary(), None, now);
         let job = queues.start_due(now).remove(0);
         queues.finish(job, &Ok(()), now);
         assert_eq!(queues.failures(now)["ntfy"], DROP_CAUSE);
@@ -299,7 +369,7 @@ mod tests {
         let now = Instant::now();
         for push in [vec![urgent(); 100], for_accounts(100, &urgent())].concat() {
             queues.observe(Service::Ntfy, "ann", &Err(Failure::Unavailable(String::new(), Duration::ZERO)), now);
-            queues.add(push, now);
+            queues.add(push, None, now);
         }
         let others = start(&mut queues, now).iter().filter(|push| push.account != "ann").count();
         assert_eq!(others, MAX_URGENT_REQUESTS - MAX_REQUESTS_PER_ACCOUNT);
@@ -311,8 +381,43 @@ mod tests {
         let now = Instant::now();
         throttle(&mut queues, ordinary(), Duration::ZERO, now);
         throttle(&mut queues, urgent(), Duration::ZERO, now);
+        queues.add(urgent(), None, now + MAX_RETRY_DELAY);
         assert_eq!(start(&mut queues, now + MAX_RETRY_DELAY), [urgent()]);
         assert_eq!(start(&mut queues, now + NTFY_PAUSE), [ordinary()]);
+    }
+
+    #[test]
+    fn page_is_neither_retried_nor_sent_late_nor_reported_as_dropped() {
+        let mut queues = Queues::new(PushMetrics::default());
+        let now = Instant::now();
+        for push in for_accounts(MAX_URGENT_REQUESTS + 5, &urgent()) {
+            queues.add(push, None, now);
+        }
+        let later = now + MAX_PAGE_WAIT + SECOND;
+        for job in queues.start_due(now) {
+            queues.finish(job, &Err(Failure::Unavailable("down".to_owned(), Duration::ZERO)), later);
+        }
+        assert_eq!(start(&mut queues, later), []);
+        assert_eq!(start(&mut queues, later + MAX_RETRY_DELAY), []);
+        assert_eq!(count(&queues, Outcome::Postponed), MAX_URGENT_REQUESTS as u64 + 5);
+        queues.observe(Service::Ntfy, "ann", &Ok(()), later);
+        assert!(queues.failures(later).is_empty());
+    }
+
+    #[test]
+    fn retry_after_applies_to_later_pages_for_the_same_device() {
+        let mut queues = Queues::new(PushMetrics::default());
+        let now = Instant::now();
+        let other = Push { target: Target::Ntfy { topic: "other".to_owned() }, ..urgent() };
+        throttle(&mut queues, urgent(), 20 * SECOND, now);
+        for (seconds, expected) in [(19, vec![other.clone()]), (20, vec![urgent(), other.clone()])] {
+            let now = now + seconds * SECOND;
+            queues.evict(now);
+            queues.add(urgent(), None, now);
+            queues.add(other.clone(), None, now);
+            assert_eq!(start(&mut queues, now), expected);
+        }
+        assert!(queues.services[&Service::Ntfy].retry_at.is_empty());
     }
 
     #[test]

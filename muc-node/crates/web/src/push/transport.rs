@@ -18,6 +18,8 @@ use super::{content, encryption, vapid};
 use crate::http_client::{HttpClient, retry_after};
 use crate::site::Website;
 
+/// A slow service may deliver a notification whose request has timed out, and a retry would then duplicate it.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(30);
 /// How long a Web Push service keeps a notification for a device that is offline. It cannot be withdrawn meanwhile.
 const TTL_SECONDS: u32 = 3600;
 const EXPIRED_LOGIN_TTL_SECONDS: u32 = 7 * 24 * 3600;
@@ -33,7 +35,7 @@ pub(super) enum Failure {
     Obsolete,
     #[error("the push service has ended this subscription: turn notifications on again")]
     Gone,
-    /// Another attempt would fail too.
+    /// Another attempt would fail too, until an administrator repairs the cause.
     #[error("{0}")]
     Refused(String),
     /// The duration is that of `Retry-After`, or zero.
@@ -80,7 +82,7 @@ impl Transport {
             _ => self.others.get_or_init(|| HttpClient::new(self.config.ca.as_deref(), MAX_URGENT_REQUESTS)),
         };
         let client = client.as_ref().map_err(|error| Failure::Refused(format!("{error:#}")))?;
-        match client.send(request).await {
+        match client.send_within(RESPONSE_TIMEOUT, request).await {
             Ok(response) => interpret(&service, &response),
             Err(error) => Err(Failure::Unavailable(format!("cannot reach {service}: {error:#}"), Duration::ZERO)),
         }
