@@ -14,7 +14,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, mpsc, watch};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 const AUTH_SECRET: &[u8; 16] = b"sixteen bytes ok";
 const TIMEOUT: Duration = Duration::from_secs(20);
@@ -28,6 +28,8 @@ pub enum Response {
     RetryAfter(u64),
     /// 307, with a URL.
     Redirect(String),
+    /// This status code, after a delay.
+    Late(Duration, u16),
     /// The connection stays open without a response.
     Never,
 }
@@ -120,6 +122,10 @@ async fn serve(
             Response::Status(code) => format!("{code} Mock"),
             Response::RetryAfter(seconds) => format!("429 Mock\r\nRetry-After: {seconds}"),
             Response::Redirect(url) => format!("307 Mock\r\nLocation: {url}"),
+            Response::Late(delay, code) => {
+                sleep(delay).await;
+                format!("{code} Mock")
+            }
             Response::Never => continue,
         };
         stream.write_all(format!("HTTP/1.1 {status}\r\nContent-Length: 0\r\n\r\n").as_bytes()).await?;

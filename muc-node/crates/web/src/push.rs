@@ -10,19 +10,20 @@ mod service;
 mod transport;
 mod vapid;
 
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use tokio::sync::{Notify, watch};
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use warren_accounts::{Error, Receipt};
 use warren_model::notification::Notification;
 use warren_model::push::{Push, Target};
 
 pub(super) use self::metrics::PushMetrics;
-use self::queue::{Job, Queues};
+use self::queue::{Job, Queues, SILENCE_TIMEOUT};
 use self::service::Service;
 pub(super) use self::service::check;
 use self::transport::{Failure, Transport};
@@ -109,17 +110,40 @@ pub(super) async fn run(sites: watch::Receiver<Arc<Website>>) {
 }
 
 async fn attempt(sites: &watch::Receiver<Arc<Website>>, job: Job) {
+    let sender = sites.borrow().services().push.clone();
+    let push = job.push.clone();
+    let mut request = pin!(post_if_current(sites, &push, job.queued_at));
+    let early_result = timeout(SILENCE_TIMEOUT, &mut request).await;
+    let result = match early_result {
+        Ok(result) => result,
+        Err(_) if sender.queues().should_abandon(&job) => {
+            let service = Service::of(&push.target);
+            let failure = Failure::Unavailable(format!("{service} does not respond"), Duration::ZERO);
+            sender.queues().finish(job, &Err(failure), Instant::now());
+            // A late response shows that the service is only slow, so the retry will wait for its own.
+            if request.await.is_ok() {
+                sender.queues().observe(service, &push.account, &Ok(()), Instant::now());
+            }
+            return;
+        }
+        Err(_) => request.await,
+    };
+    sender.queues().finish(job, &result, Instant::now());
+}
+
+async fn post_if_current(
+    sites: &watch::Receiver<Arc<Website>>,
+    push: &Push,
+    queued_at: Instant,
+) -> Result<(), Failure> {
     let accounts = sites.borrow().services().accounts.clone();
-    let is_current =
-        if job.queued_at.elapsed() < RECHECK_AGE { Ok(true) } else { accounts.is_push_current(&job.push).await };
+    let is_current = if queued_at.elapsed() < RECHECK_AGE { Ok(true) } else { accounts.is_push_current(push).await };
     let site = sites.borrow().clone();
-    let Push { account, target, notification, .. } = &job.push;
-    let result = match is_current {
-        Ok(true) => post(&site, account, target, Some(notification)).await,
+    match is_current {
+        Ok(true) => post(&site, &push.account, &push.target, Some(&push.notification)).await,
         Ok(false) => Err(Failure::Obsolete),
         Err(error) => Err(Failure::Unavailable(error.to_string(), Duration::ZERO)),
-    };
-    site.services().push.queues().finish(job, &result, Instant::now());
+    }
 }
 
 /// Posts `notification`, or else a test.

@@ -1,5 +1,7 @@
 //! Push services that fail, are slow or are not allowed.
 
+mod pages;
+
 use std::time::Duration;
 
 use anyhow::ensure;
@@ -68,6 +70,13 @@ spec:
         page.split_once("id=\"ntfy-topic\">").unwrap().1.split('<').next().unwrap().to_owned()
     }
 
+    /// A new account that has joined [`BRIDGE`].
+    async fn occupant(&self, name: &str) -> DirectClient {
+        let mut client = client::connect_session(self.site.addr, &self.site.add_account(name).await).await;
+        client.join(BRIDGE, name).await.unwrap();
+        client
+    }
+
     /// Posts an urgent message.
     pub async fn page(&self, text: &str) {
         let response = http(self.site.addr, &format!("POST /hooks/bridge/siren/{TOKEN}"), &[], text).await;
@@ -80,7 +89,7 @@ spec:
         log.iter().find(|entry| entry["body"] == text).unwrap()["id"].as_str().unwrap().to_owned()
     }
 
-    async fn await_count(&self, channel: &str, outcome: &str, count: u32) {
+    pub async fn await_count(&self, channel: &str, outcome: &str, count: u32) {
         let line = format!("warren_push_notifications_total{{channel=\"{channel}\",outcome=\"{outcome}\"}} {count}");
         retry(async || {
             let metrics = get(self.site.node().wait_for_admin().await, "/metrics").await.1;
@@ -142,24 +151,23 @@ async fn retry_is_dropped_if_the_account_was_disabled_meanwhile() {
     let service = PushService::start().await;
     service.respond(Response::Status(503));
     let push = PushSite::with_browser(&service, "").await;
-    push.page("brake failed").await;
+    push.occupant("bob").await.send_groupchat(BRIDGE, "@ann lunch?").await.unwrap();
     service.next().await;
     push.site.ok("account disable ann").await;
     push.await_count("web_push", "obsolete", 1).await;
 }
 
 #[tokio::test]
-async fn refusals_and_redirects_are_final_and_only_404_and_410_end_the_subscription() {
+async fn redirects_are_not_followed_and_only_404_and_410_end_the_subscription() {
     let service = PushService::start().await;
     let redirect = Response::Redirect(format!("{}/push/secret-path", service.origin()));
     for (response, outcome) in [
         (Response::Status(413), "refused"),
         (redirect, "refused"),
-        (Response::RetryAfter(3600), "expired"),
+        (Response::RetryAfter(3600), "postponed"),
         (Response::Status(404), "gone"),
         (Response::Status(410), "gone"),
     ] {
-        // One site would combine this many pages.
         let push = PushSite::with_browser(&service, "").await;
         service.respond(response);
         push.page("brake failed").await;

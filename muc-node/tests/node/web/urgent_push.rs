@@ -88,6 +88,24 @@ async fn restarted_node_sends_the_notification() {
     fixture.expect_notification("r0").await;
 }
 
+#[tokio::test]
+async fn page_outlasts_repeated_crashes_and_is_not_repeated_once_delivered() {
+    let mut fixture = Fixture::start(Site::new("hq.example").await).await;
+    fixture.post("r0").await;
+    for _ in 0..2 {
+        fixture.site.wait_for_finding("status", "PushServiceFailing").await;
+        fixture.site.start().await;
+    }
+    fixture.kill().await;
+    fixture.site.start().await;
+    assert_eq!(fixture.service.next().await.payload["attempt"], 1);
+    let further = fixture.service.next_within(Duration::from_secs(3)).await;
+    assert!(further.is_none(), "{further:?}");
+    fixture.site.start().await;
+    let further = fixture.service.next_within(Duration::from_secs(2)).await;
+    assert!(further.is_none(), "{further:?}");
+}
+
 /// A push service refuses a notification that is not signed with the subscription's key.
 #[tokio::test]
 async fn backup_restores_the_subscription_and_the_signing_key() {

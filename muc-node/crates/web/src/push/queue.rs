@@ -25,6 +25,9 @@ const MAX_WAIT: Duration = Duration::from_secs(30);
 const MAX_PAGE_WAIT: Duration = Duration::from_secs(2);
 /// The time until the retry of a page that has been refused, for example because of a wrong token.
 const REFUSED_PAGE_DELAY: Duration = Duration::from_secs(30);
+/// A service counts as silent once a request has failed after this long. A page then waits no longer for its response,
+/// because the service may have lost the request and recovered since.
+pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The concurrent requests of one queue.
 pub(super) const MAX_URGENT_REQUESTS: usize = 32;
 const MAX_ORDINARY_REQUESTS: usize = 16;
@@ -50,6 +53,7 @@ pub(super) struct Job {
     /// Set for a page. Dropping the job leaves the page due.
     receipt: Option<Receipt>,
     service: Service,
+    started_at: Instant,
     serial: u64,
     backoff: Backoff,
 }
@@ -78,6 +82,8 @@ struct ServiceState {
     ordinary: Queue,
     /// The first accounts for which the service has been unavailable since its last other response.
     unreachable: BTreeSet<String>,
+    /// See [`SILENCE_TIMEOUT`].
+    is_silent: bool,
     /// The cause and the time of the last failure, unless a success has followed it.
     failure: Option<(String, Instant)>,
     /// The end of the `Retry-After` of a page, by the address of its device. It applies to later pages too.
@@ -97,12 +103,13 @@ struct Queue {
 impl Queue {
     /// Postpones the job instead if its account is at the limit.
     fn start_first(&mut self, now: Instant) -> Option<Job> {
-        let (_, job) = self.waiting.pop_first()?;
+        let (_, mut job) = self.waiting.pop_first()?;
         if self.running.values().filter(|account| **account == job.push.account).count() >= MAX_REQUESTS_PER_ACCOUNT {
             self.waiting.insert((now + FIRST_RETRY_DELAY, job.serial), job);
             return None;
         }
         self.running.insert(job.serial, job.push.account.clone());
+        job.started_at = now;
         Some(job)
     }
 }
@@ -115,7 +122,15 @@ impl Queues {
     pub fn add(&mut self, push: Push, receipt: Option<Receipt>, now: Instant) {
         self.last_serial += 1;
         let service = Service::of(&push.target);
-        let job = Job { push, queued_at: now, receipt, service, serial: self.last_serial, backoff: Backoff::default() };
+        let job = Job {
+            push,
+            queued_at: now,
+            started_at: now,
+            receipt,
+            service,
+            serial: self.last_serial,
+            backoff: Backoff::default(),
+        };
         let is_page = job.push.notification.is_urgent;
         let retry_at = self.services.get(&job.service).and_then(|state| state.retry_at.get(address(&job.push.target)));
         if is_page && let Some(&at) = retry_at.filter(|at| now < **at) {
@@ -165,6 +180,9 @@ impl Queues {
 
     pub fn finish(&mut self, mut job: Job, result: &Result<(), Failure>, now: Instant) {
         self.observe(job.service.clone(), &job.push.account, result, now);
+        if matches!(result, Err(Failure::Unavailable(..))) && now >= job.started_at + SILENCE_TIMEOUT {
+            self.services.entry(job.service.clone()).or_default().is_silent = true;
+        }
         if let Some(receipt) = job.receipt.take() {
             settle(receipt, &job.push.target, result);
         }
@@ -195,6 +213,11 @@ impl Queues {
         self.metrics.counter(&job.service, outcome).inc();
     }
 
+    /// Whether a job that has run for [`SILENCE_TIMEOUT`] should finish without its response.
+    pub fn should_abandon(&self, job: &Job) -> bool {
+        job.push.notification.is_urgent && self.services.get(&job.service).is_some_and(|state| state.is_silent)
+    }
+
     /// Forgets each `Retry-After` that has passed.
     pub fn evict(&mut self, now: Instant) {
         for state in self.services.values_mut() {
@@ -211,6 +234,7 @@ impl Queues {
             Ok(()) | Err(Failure::Gone) => None,
             Err(failure) => Some((failure.to_string(), now)),
         };
+        state.is_silent = false;
         if !matches!(result, Err(Failure::Unavailable(..))) {
             state.unreachable.clear();
         } else if state.unreachable.len() < MIN_UNREACHABLE_ACCOUNTS {
@@ -402,6 +426,27 @@ mod tests {
         assert_eq!(count(&queues, Outcome::Postponed), MAX_URGENT_REQUESTS as u64 + 5);
         queues.observe(Service::Ntfy, "ann", &Ok(()), later);
         assert!(queues.failures(later).is_empty());
+    }
+
+    #[test]
+    fn page_is_abandoned_only_while_its_service_is_silent() {
+        let mut queues = Queues::new(PushMetrics::default());
+        let now = Instant::now();
+        let start_page = |queues: &mut Queues| {
+            queues.add(urgent(), None, now);
+            queues.start_due(now).remove(0)
+        };
+        let waiting = start_page(&mut queues);
+        let unavailable = || Err(Failure::Unavailable(String::new(), Duration::ZERO));
+        for (result, duration, is_silent) in [
+            (unavailable(), SECOND, false),
+            (unavailable(), SILENCE_TIMEOUT, true),
+            (Ok(()), 2 * SILENCE_TIMEOUT, false),
+        ] {
+            let job = start_page(&mut queues);
+            queues.finish(job, &result, now + duration);
+            assert_eq!(queues.should_abandon(&waiting), is_silent, "{result:?} after {duration:?}");
+        }
     }
 
     #[test]

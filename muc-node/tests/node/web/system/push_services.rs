@@ -1,6 +1,7 @@
 //! A real ntfy server, and an independent implementation of Web Push.
 
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 use tokio::time::timeout;
@@ -12,10 +13,11 @@ use super::harness::Script;
 use crate::common::TIMEOUT;
 use crate::web::push_services::{BRIDGE, PushSite};
 
+const REFUSED_PAGE_DELAY: Duration = Duration::from_secs(30);
 const TEXT: &str = "Bremse ausgefallen: Öl \"leer\" 🚢";
 
 #[tokio::test]
-async fn ntfy_with_the_settings_of_the_manual_serves_an_office_and_delivers_a_page() {
+async fn ntfy_with_the_settings_of_the_manual_serves_an_office_and_gets_a_page_once_the_token_is_set() {
     let manual = include_str!("../../../../../docs/notifications.md");
     let settings =
         manual.lines().map(str::trim).filter(|line| line.starts_with("auth-") || line.starts_with("visitor-"));
@@ -34,13 +36,14 @@ async fn ntfy_with_the_settings_of_the_manual_serves_an_office_and_delivers_a_pa
     let mut phone = ntfy.subscribe(&push.create_topic().await).await.unwrap();
     assert!(push.post("/account", "ntfy=test").await.body.contains("needs a token"));
     push.site.wait_for_finding("status", "ntfy responded with 403").await;
+    push.page(TEXT).await;
+    push.await_count("ntfy", "refused", 1).await;
 
     push.site.edit(SERVICE_FILE, "ntfy: {", "ntfy: {tokenSecretRef: {name: push, key: value}, ");
     push.site.ok("reload").await;
     push.site.wait_until("status", |status| !status.contains("PushServiceFailing")).await;
-    push.page(TEXT).await;
     let id = push.id_of(TEXT).await;
-    let message = timeout(TIMEOUT, phone.next()).await.unwrap().unwrap();
+    let message = timeout(REFUSED_PAGE_DELAY + TIMEOUT, phone.next()).await.unwrap().unwrap();
     assert_eq!(message["priority"], 5);
     assert_eq!(message["title"], "Urgent: bridge");
     let room = BRIDGE.replace('@', "%40");
@@ -84,7 +87,7 @@ async fn independent_implementation_verifies_and_decrypts_web_push_over_https() 
     let id = push.id_of(TEXT).await;
     let expected = json!({
         "room": BRIDGE, "id": id, "name": "bridge", "author": "siren", "text": TEXT,
-        "private": false, "urgent": true, "named": false, "attempt": 1, "count": 1,
+        "private": false, "urgent": true, "alert": false, "named": false, "attempt": 1, "count": 1,
     });
     assert_eq!(read().await, expected);
 }

@@ -101,7 +101,7 @@ async fn retry_goes_only_to_the_failing_device_and_a_new_page_to_both() {
 async fn page_stays_due_if_its_devices_cannot_be_read() {
     let (site, node) = subscribed_site().await;
     let store = rusqlite::Connection::open(&site.path).unwrap();
-    store.execute("ALTER TABLE push_subscription RENAME TO elsewhere", []).unwrap();
+    store.execute("ALTER TABLE account_credential RENAME TO elsewhere", []).unwrap();
     node.request_page(urgent(), 1, &[ANN]);
     assert_eq!(node.take_report(1, ANN).await, Some(PAGE_RETRY_DELAY));
 }
