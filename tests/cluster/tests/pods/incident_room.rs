@@ -1,6 +1,5 @@
 //! Follows docs/incident-room.md on three Kubernetes clusters, and destroys each of them in turn.
 
-mod alertmanager;
 mod browser;
 mod cluster;
 mod company;
@@ -16,7 +15,11 @@ use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
 use tokio::time::timeout;
 use warren_cluster::{Capability, Cluster, eventually_slow, run_longer};
-use warren_testkit::{figure, peers::body_of};
+use warren_testkit::{
+    figure,
+    peers::body_of,
+    real::alertmanager::{firing, resolved},
+};
 
 use self::{company::Company, site::Site, writer::Writer};
 use super::world;
@@ -30,6 +33,9 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_mins(1);
 const PAGE_TIMEOUT: Duration = Duration::from_mins(2);
 /// Each notice about a gap has one of these phrases.
 const GAP_PHRASES: [&str; 3] = ["missing", "will not", "may not have"];
+
+/// The name and the state of each alert that every site must list.
+type OpenAlerts = Vec<(String, &'static str)>;
 
 #[test]
 #[ignore = "needs root, containerd and minutes: make cluster-test"]
@@ -57,8 +63,9 @@ async fn lose_each_cluster(company: &Company, clusters: &mut Vec<Cluster>) -> Re
         sites.push(Site::open(company, name, cluster).await?);
     }
     let mut stored = BTreeSet::new();
+    let mut alerts = OpenAlerts::new();
     for (index, name) in SITES.into_iter().enumerate() {
-        let round = lose_and_rebuild(company, clusters, &mut sites, index, &mut stored);
+        let round = lose_and_rebuild(company, clusters, &mut sites, index, &mut stored, &mut alerts);
         round.await.with_context(|| format!("in the loss of {name}"))?;
         println!("after the return of {name}, each site has the same {} messages", stored.len());
     }
@@ -84,13 +91,15 @@ async fn lose_and_rebuild(
     sites: &mut Vec<Site>,
     index: usize,
     stored: &mut BTreeSet<String>,
+    alerts: &mut OpenAlerts,
 ) -> Result<()> {
     let name = SITES[index];
     let mut writers = Vec::new();
     for site in sites.iter_mut() {
         let label = format!("{}-before-{name}", site.name);
         writers.push(Writer::start(site.connect_writer().await?, site.room.clone(), label.clone()));
-        site.alertmanager.fire(&label, "warning").await?;
+        site.alertmanager.report(&[firing(&label, "warning")]).await?;
+        alerts.push((label.clone(), "quiet"));
         stored.insert(format!("[FIRING:1] {label}"));
         stored.insert(site.share_file(&label).await?);
     }
@@ -107,7 +116,7 @@ async fn lose_and_rebuild(
     stored.insert(exchange(second, first, &format!("text {name} is indeed lost")).await?);
     figure!("equal sites on pods: the others hear each other within {:.1?} of the loss of {name}", begin.elapsed());
     stored.insert(second.share_file(&format!("without-{name}")).await?);
-    page_and_stop(first, second, name).await?;
+    page_and_stop(first, second, name, alerts).await?;
 
     clusters.insert(index, Box::pin(cluster::start(company, name)).await?);
     sites.insert(index, Site::open(company, name, &clusters[index]).await?);
@@ -123,6 +132,7 @@ async fn lose_and_rebuild(
         stored.extend(site.archive().await?.iter().filter_map(|body| key(body)));
     }
     expect_everywhere(sites, stored).await?;
+    expect_alerts(sites.iter_mut(), alerts).await?;
     expect_clean_status(clusters).await
 }
 
@@ -140,35 +150,43 @@ async fn exchange(sender: &mut Site, receiver: &mut Site, text: &str) -> Result<
 }
 
 /// Fires three alerts. The pages of the first two are stopped, and would otherwise repeat before that of the third.
-async fn page_and_stop(first: &mut Site, second: &mut Site, lost: &str) -> Result<()> {
-    let [acknowledged, resolved, ignored] =
-        ["acknowledged", "resolved", "ignored"].map(|fate| format!("{fate}-{lost}"));
-    first.alertmanager.fire(&acknowledged, "critical").await?;
+async fn page_and_stop(first: &mut Site, second: &mut Site, lost: &str, alerts: &mut OpenAlerts) -> Result<()> {
+    let [acknowledged, ended, ignored] = ["acknowledged", "resolved", "ignored"].map(|fate| format!("{fate}-{lost}"));
+    first.alertmanager.report(&[firing(&acknowledged, "critical")]).await?;
     expect_page([first, second], &acknowledged).await?;
     second.acknowledge(&acknowledged).await?;
+    alerts.push((acknowledged, "acknowledged"));
+    expect_alerts([&mut *first, &mut *second], alerts).await?;
 
-    second.alertmanager.fire(&resolved, "critical").await?;
-    expect_page([first, second], &resolved).await?;
-    second.alertmanager.resolve(&resolved, "critical").await?;
+    let alert = firing(&ended, "critical");
+    second.alertmanager.report(std::slice::from_ref(&alert)).await?;
+    expect_page([first, second], &ended).await?;
+    second.alertmanager.report(&[resolved(&alert)]).await?;
+    expect_alerts([&mut *first, &mut *second], alerts).await?;
 
-    second.alertmanager.fire(&ignored, "critical").await?;
+    second.alertmanager.report(&[firing(&ignored, "critical")]).await?;
     expect_page([first, second], &ignored).await?;
     expect_page([first, second], &ignored).await.context("in the repeat")?;
     // This must last, or the repeat after five minutes fails the next outage.
-    first.acknowledge(&ignored).await
+    first.acknowledge(&ignored).await?;
+    alerts.push((ignored, "acknowledged"));
+    Ok(())
 }
 
-/// Fails unless the next page from each site is for `alert`.
+/// Fails unless the next page from each site is for `alert` alone.
 async fn expect_page(sites: [&mut Site; 2], alert: &str) -> Result<()> {
     for site in sites {
-        let page = loop {
-            let notification = timeout(PAGE_TIMEOUT, site.phone.next()).await;
-            let notification = notification.with_context(|| format!("{} does not page for {alert}", site.name))??;
-            if notification["priority"] == 5 {
-                break notification.to_string();
-            }
-        };
-        ensure!(page.contains(alert), "{} should page for {alert}, but sends {page}", site.name);
+        let page = timeout(PAGE_TIMEOUT, site.phone.next_page()).await;
+        let page = page.with_context(|| format!("{} does not page for {alert}", site.name))??;
+        let is_expected = page.text.contains(alert) && page.count() == 1;
+        ensure!(is_expected, "{} should page for {alert}, but sends {page:?}", site.name);
+    }
+    Ok(())
+}
+
+async fn expect_alerts(sites: impl IntoIterator<Item = &mut Site>, alerts: &OpenAlerts) -> Result<()> {
+    for site in sites {
+        site.expect_alerts(alerts).await?;
     }
     Ok(())
 }

@@ -1,6 +1,7 @@
 //! Direct client access in tests: a node with client listeners, a client that connects to one, and a crowd of such
 //! clients.
 
+mod alerts;
 mod client;
 mod crowd;
 pub mod files;
@@ -8,6 +9,7 @@ mod node;
 pub mod relayed;
 mod transport;
 
+pub use alerts::ListedAlert;
 pub use client::{Connector, DirectClient};
 pub use crowd::{Crowd, CrowdConfig, read_archive};
 pub use node::{DOMAIN, DirectConfig, DirectNode, PASSWORD, ROOM, SERVICE};

@@ -2,6 +2,7 @@
 //! `muc-node` in component mode or S2S mode, and no stanza passes through a mock. Scenarios select this environment
 //! with `level real`.
 
+pub mod alertmanager;
 pub mod ntfy;
 
 use std::collections::{BTreeMap, BTreeSet};

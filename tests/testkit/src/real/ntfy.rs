@@ -1,6 +1,6 @@
 //! A real ntfy server. The first use on a machine installs it with `tests/scripts/tools ntfy`.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -13,6 +13,7 @@ use tokio::process::Command;
 use crate::peers::child::Program;
 use crate::peers::{Child, Port, RunDir};
 
+const MAX_PRIORITY: u8 = 5;
 const START_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The running server. Dropping it kills the process.
@@ -56,6 +57,10 @@ impl Ntfy {
         Ok(Self { _child: child, program, config, port, _dir: dir })
     }
 
+    pub fn addr(&self) -> SocketAddr {
+        self.port.addr()
+    }
+
     /// The value for `ntfy.url`.
     pub fn url(&self) -> String {
         format!("http://{}", self.port.addr())
@@ -80,6 +85,25 @@ impl Ntfy {
     }
 }
 
+/// A message with the highest priority, as a phone shows it.
+#[derive(Debug)]
+pub struct Page {
+    pub title: String,
+    pub text: String,
+}
+
+impl Page {
+    /// The number of alerts and urgent messages that the page stands for.
+    pub fn count(&self) -> usize {
+        let more = self.title.rsplit_once(", and ").and_then(|(_, rest)| rest.split_once(" more")?.0.parse().ok());
+        1 + more.unwrap_or(0)
+    }
+
+    pub fn is_reminder(&self) -> bool {
+        self.title.ends_with("(reminder)")
+    }
+}
+
 /// The stream of one topic.
 pub struct Subscriber(Lines<BufReader<TcpStream>>);
 
@@ -87,6 +111,18 @@ impl Subscriber {
     /// Waits for the next message, without a timeout. It is safe to cancel.
     pub async fn next(&mut self) -> Result<Value> {
         self.event("message").await
+    }
+
+    /// Like [`Self::next`], and skips the messages that are not pages.
+    pub async fn next_page(&mut self) -> Result<Page> {
+        loop {
+            let message = self.next().await?;
+            if message["priority"] == MAX_PRIORITY {
+                let [title, text] =
+                    ["title", "message"].map(|key| message[key].as_str().unwrap_or_default().to_owned());
+                return Ok(Page { title, text });
+            }
+        }
     }
 
     async fn event(&mut self, kind: &str) -> Result<Value> {

@@ -1,16 +1,18 @@
 //! The users of one site, and its Alertmanager.
 
+use std::path::Path;
+
 use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
 use warren_cluster::{Cluster, eventually_slow};
 use warren_testkit::{
     direct::{Connector, DirectClient, read_archive},
     peers::body_of,
-    real::ntfy::Subscriber,
+    real::{alertmanager::Alertmanager, ntfy::Subscriber},
 };
 
 use super::{
-    ROOM,
-    alertmanager::Alertmanager,
+    ROOM, block,
     browser::Browser,
     company::{self, Company, XMPP_PORT},
 };
@@ -53,7 +55,7 @@ impl Site {
 
         let secret = format!("secret/{ROOM}-webhook-alerts");
         let read = ["get", &secret, "-n=payments", "-o=go-template={{.data.url | base64decode}}"];
-        let alertmanager = Alertmanager::start(&cluster.kubectl().run(&read).await?, &company.public_ca.path()).await?;
+        let alertmanager = start_alertmanager(&cluster.kubectl().run(&read).await?, &company.public_ca.path()).await?;
         Ok(Self { name, room, member, phone, alertmanager, browser, connector, member_password, writer_password })
     }
 
@@ -95,11 +97,31 @@ impl Site {
         self.member.send(&format!("<message to='{}' type='groupchat'>{reaction}</message>", self.room)).await
     }
 
+    /// Waits until the room lists exactly these names and states.
+    pub async fn expect_alerts(&mut self, expected: &[(String, &str)]) -> Result<()> {
+        let what = format!("{} lists the open alerts", self.name);
+        eventually_slow(&what, async || self.member.check_alerts(&self.room, expected).await.map(drop)).await
+    }
+
     /// Returns the bodies in the room's archive.
     pub async fn archive(&mut self) -> Result<Vec<String>> {
         let archive = read_archive(&mut self.member, &self.room, None, &mut Vec::new()).await?;
         Ok(archive.into_iter().map(|(_, body)| body).collect())
     }
+}
+
+/// Runs on the host, with the guide's receiver. `url` is the content of the webhook's Secret, and `ca` verifies the site.
+async fn start_alertmanager(url: &str, ca: &Path) -> Result<Alertmanager> {
+    let mut config: Value = serde_saphyr::from_str(block("webhook_configs")?)?;
+    let receiver = config["receivers"][0]["name"].clone();
+    config["route"] =
+        json!({"receiver": receiver, "group_by": ["alertname"], "group_wait": "0s", "group_interval": "1s"});
+    // Debian's Alertmanager is too old for `url_file`.
+    let webhook = &mut config["receivers"][0]["webhook_configs"][0];
+    webhook.as_object_mut().and_then(|fields| fields.remove("url_file")).context("the receiver has no url_file")?;
+    webhook["url"] = json!(url);
+    webhook["http_config"] = json!({"tls_config": {"ca_file": ca}});
+    Alertmanager::start(&config).await
 }
 
 async fn enter(connector: &Connector, user: &str, password: &str, room: &str) -> Result<DirectClient> {
