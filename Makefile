@@ -1,7 +1,7 @@
 # Each target installs what it needs, or names what is missing. `make help` lists the targets.
 # Cargo.toml describes the profiles. PROFILE overrides the choice.
 run run-build: PROFILE ?= quick
-images deb release bench-equal-sites bench-office bench-uploads: PROFILE ?= release
+images deb release bench-alerts bench-equal-sites bench-office bench-uploads: PROFILE ?= release
 PROFILE ?= ci
 CARGO   ?= cargo
 SEEDS   ?= 1000
@@ -31,7 +31,7 @@ NODE_PACKAGES := containerd runc containernetworking-plugins nftables iptables c
 WITH_TOOLS := tools=$$(./tests/scripts/tools) && PATH="$$tools:$$(./tests/cluster/programs --where):$$PATH" && export PATH &&
 
 .PHONY: manual release test-offline test-arm64 sim-narrow release-build run-build sim-build fuzz-build bench-build sites-bench-build test-run
-.PHONY: help run run-kind web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-equal-sites bench-fleet bench-link bench-office bench-operator bench-previous bench-recovery bench-uploads sim fuzz deps browser cluster-tools
+.PHONY: help run run-kind web-client demo cluster-demo test test-build test-web-client test-browsers test-system test-nightly test-upgrade cluster-test cluster-kind soak keycloak openfire images deb lint bench bench-alerts bench-equal-sites bench-fleet bench-link bench-office bench-operator bench-previous bench-recovery bench-uploads sim fuzz deps browser cluster-tools
 
 # A target's comment starts with its group. `make help` prints the groups in this order, and any other one last.
 HELP_GROUPS := Everyday Demos Packages Tests Kubernetes Compatibility Simulation Benchmarks Prerequisites
@@ -222,6 +222,9 @@ endif
 ifneq ($(filter operator,$(or $(ONLY),operator)),)
 	WARREN_PROGRAM_DIR=$(abspath $(TARGET)/release) $(MAKE) bench-operator PROFILE=ci
 endif
+
+bench-alerts: sites-bench-build ## Benchmarks: Measure a storm of alerts, the delay of a page, a node's rate and memory, and an outage of ntfy (needs micromamba; ONLY=alerts-storm, alerts-delay, alerts-rate, alerts-memory or alerts-outage)
+	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench $(or $(ONLY),alerts)
 
 bench-equal-sites: sites-bench-build ## Benchmarks: Measure the failover of three equal sites, the return of an empty one with MESSAGES messages (100000), and needless failovers in MINUTES minutes (10) (as root; ONLY=equal-failover, equal-return or equal-lossy)
 	@./tests/install-servers iproute2

@@ -94,3 +94,9 @@ pub fn peak_memory_kib(pid: u32) -> Result<u32> {
     let kib = status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.strip_suffix("kB"));
     Ok(kib.context("the process status has no VmHWM")?.trim().parse()?)
 }
+
+/// Resets the peak to the current resident size, and returns that size in KiB.
+pub fn reset_peak_memory(pid: u32) -> Result<u32> {
+    std::fs::write(format!("/proc/{pid}/clear_refs"), "5").context("cannot reset the peak memory")?;
+    peak_memory_kib(pid)
+}

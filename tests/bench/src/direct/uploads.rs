@@ -11,7 +11,7 @@ use warren_testkit::peers::Port;
 
 use super::load::{LATENCY_LAYOUT, Users};
 use super::server::{Server, account, node_config};
-use crate::time::peak_memory_kib;
+use crate::time::{peak_memory_kib, reset_peak_memory};
 use crate::{Bound, Limit};
 
 const UPLOADS: u32 = 10;
@@ -40,9 +40,7 @@ async fn measure(config: DirectConfig, [memory_label, latency_label]: [&'static 
     let mut users = Users::join(&server, LATENCY_LAYOUT).await?;
     let quiet = users.send_steadily().await?;
 
-    // This resets the peak to the current resident size.
-    std::fs::write(format!("/proc/{}/clear_refs", server.pid), "5").context("cannot reset the peak memory")?;
-    let before_kib = peak_memory_kib(server.pid)?;
+    let before_kib = reset_peak_memory(server.pid)?;
     let mut slots = Vec::new();
     for user in 0..UPLOADS {
         slots.push(node.login(&account(user)).await?.request_slot("noise.bin", content.len()).await?);
