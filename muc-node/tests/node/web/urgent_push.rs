@@ -94,6 +94,7 @@ async fn page_outlasts_repeated_crashes_and_is_not_repeated_once_delivered() {
     fixture.post("r0").await;
     for _ in 0..2 {
         fixture.site.wait_for_finding("status", "PushServiceFailing").await;
+        fixture.site.kill().await;
         fixture.site.start().await;
     }
     fixture.kill().await;
