@@ -109,7 +109,7 @@ pub enum Query {
         /// Maximum number of rows.
         max: usize,
     },
-    /// What retention has deleted from a room's log. Returns [`QueryResult::Trimmed`].
+    /// What retention has deleted from a room's log, and what it must spare. Returns [`QueryResult::Trimmed`].
     Trimmed {
         /// The room.
         room: RoomId,
@@ -359,6 +359,8 @@ pub struct Trimmed {
     pub low: Seq,
     /// If no deletion has recorded them, both are the time at which the oldest remaining entry was logged.
     pub newest: DeletedTimes,
+    /// The oldest position that an open alert needs.
+    pub held: Option<Seq>,
 }
 
 /// The times of the newest messages that retention has deleted from a log, or 0 if there are none.
@@ -389,9 +391,11 @@ impl DeletedTimes {
 
 impl Trimmed {
     /// `record` is the body of [`crate::RecordRow::TRIMMED`], and `oldest` the time of the first entry from `low` on.
-    pub fn from_stored(low: Seq, record: Option<&[u8]>, oldest: Option<UnixMs>) -> Self {
+    /// `held` is the body of [`crate::RecordRow::ALERTS_HELD`].
+    pub fn from_stored(low: Seq, record: Option<&[u8]>, oldest: Option<UnixMs>, held: Option<&[u8]>) -> Self {
         let estimate = if low > Seq(1) { oldest.map(DeletedTimes::at) } else { None };
-        Self { low, newest: record.and_then(DeletedTimes::decode).or(estimate).unwrap_or_default() }
+        let held = held.and_then(|body| body.try_into().ok()).map(|bytes| Seq(u64::from_be_bytes(bytes)));
+        Self { low, newest: record.and_then(DeletedTimes::decode).or(estimate).unwrap_or_default(), held }
     }
 }
 

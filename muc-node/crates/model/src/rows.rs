@@ -259,6 +259,9 @@ pub struct RecordRow {
 }
 
 impl RecordRow {
+    /// The key of the record that exists while open alerts need log entries, which retention then spares. Its body is the
+    /// position of the oldest one, as eight big-endian bytes.
+    pub const ALERTS_HELD: &str = "alerts-held";
     /// The key of an empty record that makes [`crate::Query::Occupied`] list the room.
     pub const AWAKE: &str = "awake";
     /// The key of the record that puts an undeclared room into bookmarks. Its body is the name of a

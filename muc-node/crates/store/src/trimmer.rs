@@ -5,6 +5,7 @@
 //! normally reads only the entries that it deletes. If the writer's totals are incomplete, the trimmer reads the
 //! missing entries to count them. Deletions are submitted in small steps that share a commit with other writes, so they
 //! add little latency. Entries that a federated room still needs have limits of their own (see [`crate::holds`]).
+//! Those of open alerts are spared in a similar way.
 //! Joins and leaves count against no limit, and expire by themselves (see [`crate::visits`]).
 //!
 //! The trimmer remembers the rooms that its node owns, so a pass reads nothing about a room that is within its limits.
@@ -33,6 +34,9 @@ use crate::{Reader, RoomSummary, RowSize, StoreError, SubmitError, Submitter, Vi
 /// Log entries that occupants may still need are exempt from the retention limits on count and size. The exemption
 /// covers only this many of the newest log positions, because older entries are never resent.
 pub(crate) const MAX_UNDELIVERED_ROWS: u64 = 10_000;
+/// The entries from the oldest open alert on are exempt from the limits on count and size, as long as the log is not
+/// larger than this. One forgotten alert would otherwise turn those limits off.
+const MAX_BYTES_FOR_ALERTS: u64 = 64 << 20;
 /// The maximum number of log entries that one step deletes. With [`STEP_INTERVAL`], that is at most 10,000 per second.
 /// Smaller steps would need more commits, and larger ones would make each commit slower.
 pub(crate) const ROWS_PER_STEP: usize = 250;
@@ -448,10 +452,11 @@ impl LogStats {
         }
         if self.exceeds(retention) || self.oldest < cutoff {
             let rows = reader.row_sizes(room, self.trimmed, ROWS_PER_STEP)?;
+            let stored = reader.trimmed(room)?;
             let mut selected = *self;
-            (step.log, step.deleted) = selected.select_expired(&rows, retention, holds.as_ref(), cutoff);
+            (step.log, step.deleted) = selected.select_expired(&rows, retention, holds.as_ref(), stored.held, cutoff);
             if step.log > Seq(0) {
-                let known = self.newest_deleted.map_or_else(|| reader.trimmed(room).map(|it| it.newest), Ok)?;
+                let known = self.newest_deleted.unwrap_or(stored.newest);
                 let deleted = rows.iter().filter(|row| row.message && row.seq <= step.log);
                 let written = deleted.clone().map(|row| row.sent_at).fold(known.written, UnixMs::max);
                 let logged = deleted.filter(|row| row.is_by_user).map(|row| row.at).fold(known.logged, UnixMs::max);
@@ -498,6 +503,7 @@ impl LogStats {
         rows: &[RowSize],
         retention: &Retention,
         holds: Option<&Holds>,
+        oldest_alert: Option<Seq>,
         cutoff: UnixMs,
     ) -> (Seq, Deleted) {
         let (mut last, mut deleted) = (Seq(0), Deleted::default());
@@ -506,7 +512,9 @@ impl LogStats {
             let awaiting_delivery = row.undelivered
                 && row.seq.0 + MAX_UNDELIVERED_ROWS > self.counted.0
                 && retention.max_bytes.is_none_or(|max| self.bytes <= max.saturating_mul(2));
-            let is_needed = awaiting_delivery || holds.is_some_and(|holds| holds.contains(row));
+            let follows_alert =
+                oldest_alert.is_some_and(|oldest| row.seq >= oldest) && self.bytes <= MAX_BYTES_FOR_ALERTS;
+            let is_needed = awaiting_delivery || follows_alert || holds.is_some_and(|holds| holds.contains(row));
             let older = holds.map(|holds| holds.older_after(row)).unwrap_or_default();
             let newer = Self {
                 messages: self.messages.saturating_sub(older.messages),

@@ -223,8 +223,9 @@ impl Model {
 
     fn trimmed(&self, id: RoomId) -> Trimmed {
         let Some(room) = self.rooms.get(&id) else { return Trimmed::default() };
-        let record = room.records.get(RecordRow::TRIMMED).map(|record| &record.body[..]);
-        Trimmed::from_stored(room.row.low, record, room.log.range(room.row.low..).next().map(|(_, row)| row.at))
+        let body = |key: &str| room.records.get(key).map(|record| &record.body[..]);
+        let oldest = room.log.range(room.row.low..).next().map(|(_, row)| row.at);
+        Trimmed::from_stored(room.row.low, body(RecordRow::TRIMMED), oldest, body(RecordRow::ALERTS_HELD))
     }
 
     /// Infallible version of [`Reader::old_keys`].

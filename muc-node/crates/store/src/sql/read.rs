@@ -348,13 +348,19 @@ fn row_size(c: &mut Columns) -> Result<RowSize, Corrupt> {
 fn trimmed(room: RoomId) -> Statement<'static> {
     Statement::new(
         "SELECT low, (SELECT body FROM room_record WHERE room_record.room = ?1 AND key = ?2), \
-         (SELECT at FROM log WHERE log.room = ?1 AND seq >= low ORDER BY seq LIMIT 1) FROM room WHERE id = ?1",
-        [room.0.into(), RecordRow::TRIMMED.into()],
+         (SELECT at FROM log WHERE log.room = ?1 AND seq >= low ORDER BY seq LIMIT 1), \
+         (SELECT body FROM room_record WHERE room_record.room = ?1 AND key = ?3) FROM room WHERE id = ?1",
+        [room.0.into(), RecordRow::TRIMMED.into(), RecordRow::ALERTS_HELD.into()],
     )
 }
 
 fn read_trimmed(c: &mut Columns) -> Result<Trimmed, Corrupt> {
-    Ok(Trimmed::from_stored(c.get()?, c.get::<Option<Vec<u8>>>()?.as_deref(), c.get()?))
+    Ok(Trimmed::from_stored(
+        c.get()?,
+        c.get::<Option<Vec<u8>>>()?.as_deref(),
+        c.get()?,
+        c.get::<Option<Vec<u8>>>()?.as_deref(),
+    ))
 }
 
 fn old_keys(room: RoomId, keep: usize, max: usize) -> Statement<'static> {

@@ -14,8 +14,8 @@ use warren_model::{
 };
 use warren_store::conformance::rows::{NOW, message, peering, room, work};
 use warren_store::{
-    Backend, Deleted, Incarnation, Limits, Memory, Options, Ownership, Query, QueryResult, Reader, RetentionLookup,
-    Sqlite, StoreError, Submitter, TrimObserver, Trimmer, Writer,
+    Backend, Deleted, Incarnation, Limits, Memory, Options, Ownership, Query, QueryResult, ROW_OVERHEAD_BYTES, Reader,
+    RetentionLookup, Sqlite, StoreError, Submitter, TrimObserver, Trimmer, Writer,
 };
 
 const UNLIMITED: Retention = Retention { max_age: None, max_messages: None, max_bytes: None };
@@ -260,6 +260,42 @@ fn early_copy_is_retained_until_the_room_has_relayed_it() {
     store.writer.stop().unwrap();
 }
 
+fn hold_for_alerts(position: u64) -> Row {
+    Row::Record(RecordRow { key: RecordRow::ALERTS_HELD.into(), body: position.to_be_bytes().into() })
+}
+
+fn check_entries_of_open_alerts(backend: impl Backend + 'static) {
+    let mut store = Store::new(backend, 1);
+    write(&store, (1..=300).map(|seq| Row::Log(message(seq))).chain([hold_for_alerts(40)]));
+    store.confirm_delivery();
+    store.expect_retained(messages(10), None, 40);
+    write(&store, [hold_for_alerts(60)]);
+    store.expect_retained(Retention { max_bytes: Some(1), ..UNLIMITED }, None, 60);
+    store.expect_retained(Retention { max_age: Some(Duration::from_millis(800)), ..messages(10) }, None, 200);
+    let trimmer = store.trim(messages(10));
+    write(&store, [Row::RecordGone(RecordRow::ALERTS_HELD.into())]);
+    store.wait_for_remaining(&(291..=300).collect::<Vec<_>>());
+    trimmer.stop();
+    store.writer.stop().unwrap();
+}
+
+#[test]
+fn entries_of_open_alerts_are_spared_by_all_limits_but_the_age() {
+    let dir = TempDir::new().unwrap();
+    check_entries_of_open_alerts(Memory::new());
+    check_entries_of_open_alerts(Sqlite::open(dir.path().join("s.db"), Options::default()).unwrap());
+}
+
+#[test]
+fn open_alert_holds_at_most_64_mib_of_the_log() {
+    let mut store = Store::new(Memory::new(), 1);
+    let large = |seq| Row::Log(LogRow { payload: vec![0; (1 << 20) - ROW_OVERHEAD_BYTES], ..message(seq) });
+    write(&store, (1..=70).map(large).chain([hold_for_alerts(1)]));
+    store.confirm_delivery();
+    store.expect_retained(messages(10), None, 7);
+    store.writer.stop().unwrap();
+}
+
 #[test]
 fn backlog_of_a_peer_is_retained_up_to_its_own_limits() {
     let (mut store, _dir) = store_with_backlog(Direction::Downlink, PeeringState::Down);
@@ -304,7 +340,16 @@ fn messages_from_a_peer_are_not_retained_for_it() {
 }
 
 mod system {
+    use warren_store::{Postgres, PostgresOptions};
+
     use super::*;
+
+    #[test]
+    fn entries_of_open_alerts_are_spared_on_postgres() {
+        let dsn = warren_test_postgres::Server::shared().database().unwrap();
+        let options = PostgresOptions { connect_timeout: Duration::from_secs(20), ..PostgresOptions::default() };
+        check_entries_of_open_alerts(Postgres::open(&dsn, options).unwrap());
+    }
 
     /// The environment variable `MESSAGES` selects a larger run. With `MESSAGES=100000`, as in `make soak`, the test
     /// uses 20 rooms and takes ten minutes.
