@@ -289,6 +289,13 @@ fn webhooks(
             let remedy = "generate one with `openssl rand -hex 24`";
             finding.refuse(field("tokenSecretRef.key"), Reason::InvalidObject, message, remedy);
         }
+        // An error would stop a room that is in use, and its other severities with it.
+        for (entry, severity) in spec.urgent_severities.iter().enumerate() {
+            if let Err(message) = UrgentPosts::check_severity(severity) {
+                let field = field(&format!("urgentSeverities[{entry}]"));
+                finding.warn(field, Reason::InvalidObject, message, UrgentPosts::SEVERITY_REMEDY);
+            }
+        }
         let urgent = urgent_posts(&field("urgent"), spec, finding);
         let (Some(nick), Some(token)) = (nick, token) else { continue };
         let webhook = Webhook { nick: nick.as_str().into(), token_sha256: token_hash(&token), urgent };
