@@ -96,6 +96,10 @@ impl Host for WebHost {
         Box::pin(actions::post(&self.api, room, post))
     }
 
+    fn report_refused_post(&self, room: &BareJid, webhook: &str, cause: &str) {
+        self.api.health().observations().web().refused_posts().record(room, webhook, cause, warren_os::clock::boot());
+    }
+
     fn fetch_file<'a>(&'a self, room: &'a BareJid, id: FileId) -> BoxFuture<'a, Result<(), warren_admin::Error>> {
         Box::pin(actions::fetch_file(&self.api, room, id))
     }

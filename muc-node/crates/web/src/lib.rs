@@ -102,6 +102,8 @@ pub trait Host: Send + Sync {
     fn serve_websocket(&self, io: BoxedIo, from: IpAddr, secure: bool);
     /// Posts a webhook's message, on whichever node owns the room.
     fn post<'a>(&'a self, room: &'a BareJid, post: Post) -> BoxFuture<'a, Result<PostOutcome, warren_admin::Error>>;
+    /// Reports in the node's status that a post with a valid token was refused.
+    fn report_refused_post(&self, room: &BareJid, webhook: &str, cause: &str);
     /// Has a room fetch one of its files from the peer that announced it.
     fn fetch_file<'a>(&'a self, room: &'a BareJid, id: FileId) -> BoxFuture<'a, Result<(), warren_admin::Error>>;
     /// Asks a room whether a direct user may read it.

@@ -1,11 +1,10 @@
-//! Webhooks: `POST /hooks/ROOM/NAME` checks the token and the rate limit, and has the room's owner post the message.
+//! Webhooks: `POST /hooks/ROOM/NAME` checks the token and the limits, and has the room's owner post the message.
 
+mod limits;
 pub mod payload;
 
-use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use anyhow::Context;
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use axum::body::{Body, HttpBody};
 use axum::extract::{Path, Request};
@@ -19,57 +18,22 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use warren_admin::ErrorKind;
 use warren_model::UrgentPosts;
-use warren_model::gcra::{Keyed, Rate};
 use warren_node::admin::{Post, PostOutcome};
 use warren_os::{clock, entropy};
 
+use self::limits::Buffer;
+pub(super) use self::limits::Limits;
+use self::payload::Message;
 use super::headers;
 use super::request::read_body;
 use super::response::Refusal;
 use super::site::{CurrentSite, Website};
 
-/// The limit for one node. It leaves most of the node's capacity for room commands to the administrators.
-const MAX_CONCURRENT_POSTS: usize = 64;
-/// The limit for all bodies that one node reads at once. It must not be below the maximum of `webhookBodyBytes`.
-const MAX_BUFFERED_BYTES: usize = 32 << 20;
 /// Leaves time for the response to arrive before a sender with the common timeout of 30 s gives up.
 const POST_TIMEOUT: Duration = Duration::from_secs(27);
-
-/// The state of this node's limits on webhooks.
-#[derive(Debug)]
-pub(super) struct Limits {
-    rates: Mutex<Keyed<(BareJid, String)>>,
-    concurrent_posts: Semaphore,
-    buffered_bytes: Semaphore,
-}
-
-impl Default for Limits {
-    fn default() -> Self {
-        Self {
-            rates: Mutex::default(),
-            concurrent_posts: Semaphore::new(MAX_CONCURRENT_POSTS),
-            buffered_bytes: Semaphore::new(MAX_BUFFERED_BYTES),
-        }
-    }
-}
-
-impl Limits {
-    fn charge(&self, webhook: &(BareJid, String), per_minute: u32, now: Duration) -> Result<(), Refusal> {
-        let rate = Rate::per_minute(per_minute.into());
-        let mut rates = self.rates.lock().unwrap_or_else(PoisonError::into_inner);
-        let wait = rates.get(webhook).fits_at(1, rate).saturating_sub(now);
-        if !wait.is_zero() {
-            let message = format!("this webhook may post {per_minute} messages a minute: try again later");
-            return Err(Refusal::new(StatusCode::TOO_MANY_REQUESTS, message).retry_after(wait));
-        }
-        rates.update(webhook, now, |limiter| limiter.charge(1, rate, now));
-        Ok(())
-    }
-}
 
 /// The URL that includes a webhook's token. `base` is the site's public URL.
 pub fn url(base: &str, room: &BareJid, name: &str, token: &str) -> String {
@@ -113,12 +77,30 @@ async fn handle(Extension(site): CurrentSite, Path(address): Path<Address>, requ
     let (room, webhook) = webhook;
     tracing::warn!(%room, webhook, status = refusal.status.as_u16(), cause = refusal.message, "a webhook's post was refused");
     site.services().metrics.count_webhook_refusal(refusal.status);
+    site.services().host.report_refused_post(&room, &webhook, cause_for_status(&refusal));
     let is_temporary = matches!(refusal.status, StatusCode::TOO_MANY_REQUESTS | StatusCode::REQUEST_TIMEOUT);
     // Alertmanager retries only server errors.
     if is_temporary && is_from_alertmanager(&request.headers) {
         refusal.status = StatusCode::SERVICE_UNAVAILABLE;
     }
     refuse(&refusal)
+}
+
+/// The cause and the remedy for the administrator. The status must neither quote a body nor change with each post.
+fn cause_for_status(refusal: &Refusal) -> &str {
+    match refusal.status {
+        StatusCode::BAD_REQUEST => "its body is malformed or empty: correct the sender. The log has the details",
+        StatusCode::PAYLOAD_TOO_LARGE => {
+            "its body or its text is too large: send less, or raise spec.clients.limits.webhookBodyBytes. The log has \
+             the details"
+        }
+        StatusCode::TOO_MANY_REQUESTS => {
+            "the webhook posts too often: post less, or raise spec.clients.limits.webhookPostsPerMinute"
+        }
+        StatusCode::REQUEST_TIMEOUT => "its body did not arrive in time: check the network to the sender",
+        StatusCode::INSUFFICIENT_STORAGE => "the store is too full: give it more space, or delete messages",
+        _ => &refusal.message,
+    }
 }
 
 fn wants_slack_response(uri: &Uri) -> bool {
@@ -147,15 +129,16 @@ async fn post(
     body: Body,
 ) -> Result<Response, Refusal> {
     let limits = &site.services().webhooks;
-    limits.charge(webhook, site.clients().limits.webhook_posts_per_minute, clock::boot())?;
-    let _permit = limits.concurrent_posts.try_acquire().map_err(|_| {
-        let message = format!("this node is already handling {MAX_CONCURRENT_POSTS} posts: try again later");
-        Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message)
-    })?;
     let (room, name) = webhook;
-    let message = read_message(site, request, body, urgent_posts).await?;
+    let result = read_message(site, request, body, urgent_posts).await;
+    // The room combines notifications, so they need no rate limit.
+    if !result.as_ref().is_ok_and(|(message, _)| message.notification.is_some()) {
+        limits.charge(webhook, site.clients().limits.webhook_posts_per_minute, clock::boot())?;
+    }
+    let (message, buffer) = result?;
+    let _turn = limits.wait_for_turn(&message, buffer).await?;
     if is_from_alertmanager(request)
-        && !message.is_notification
+        && message.notification.is_none()
         && matches!(urgent_posts, Some(UrgentPosts::Severities(_)))
     {
         tracing::warn!(%room, webhook = name.as_str(), "Slack's format has no severity, so this alert pages nobody: use webhook_configs");
@@ -166,9 +149,9 @@ async fn post(
         webhook: name.clone(),
         domain: site.clients().domain.to_string(),
         id: id.clone(),
-        urgent: message.is_urgent(urgent_posts),
         text: message.text,
-        alerts: message.alerts,
+        urgent: message.notification.is_none() && urgent_posts == Some(&UrgentPosts::All),
+        notification: message.notification,
     };
     let outcome = site.services().host.post(room, post).await.map_err(|error| {
         tracing::warn!(%room, %error, "a webhook's message is not confirmed");
@@ -179,8 +162,10 @@ async fn post(
         }
     })?;
     let (status, state) = match outcome {
-        PostOutcome::Stored | PostOutcome::StoredNotUrgent => (StatusCode::OK, "stored"),
-        PostOutcome::Forwarded | PostOutcome::ForwardedNotUrgent => (StatusCode::ACCEPTED, "forwarded"),
+        PostOutcome::Stored | PostOutcome::Forwarded if message.has_surplus => return Err(too_many_alerts()),
+        PostOutcome::Stored => (StatusCode::OK, "stored"),
+        PostOutcome::Forwarded => (StatusCode::ACCEPTED, "forwarded"),
+        PostOutcome::AlertsFull => return Err(too_many_alerts()),
         PostOutcome::StoreFull => {
             let message = "the message was not stored, because the site's store is too full: tell its administrator";
             return Err(Refusal::new(StatusCode::INSUFFICIENT_STORAGE, message));
@@ -190,27 +175,19 @@ async fn post(
             return Err(Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message));
         }
     };
-    let mut result = json!({ "ok": true, "state": state, "id": id });
-    if matches!(outcome, PostOutcome::StoredNotUrgent | PostOutcome::ForwardedNotUrgent) {
-        // Alertmanager does not read the response.
-        tracing::warn!(%room, webhook = name.as_str(), "a webhook has exceeded the rate of urgent messages");
-        result["warning"] =
-            json!("this webhook posts too many urgent messages, so this one travels as an ordinary message");
-    }
-    Ok((status, json_line(&result)).into_response())
+    Ok((status, json_line(&json!({ "ok": true, "state": state, "id": id }))).into_response())
 }
 
 /// Waits until the node has memory for the body, and reads it.
-async fn read_message(
-    site: &Website,
+async fn read_message<'a>(
+    site: &'a Website,
     request: &HeaderMap,
     body: Body,
     urgent_posts: Option<&UrgentPosts>,
-) -> Result<payload::Message, Refusal> {
+) -> Result<(Message, Buffer<'a>), Refusal> {
     let max_bytes = site.clients().limits.webhook_body_bytes;
     let length = body.size_hint().exact().and_then(|length| u32::try_from(length).ok());
-    let memory = site.services().webhooks.buffered_bytes.acquire_many(length.unwrap_or(max_bytes).min(max_bytes));
-    let _memory = memory.await.context("the webhooks have stopped")?;
+    let buffer = site.services().webhooks.wait_for_buffer(length.unwrap_or(max_bytes).min(max_bytes)).await?;
     let body = read_body(body, max_bytes as usize).await.map_err(|mut refusal| {
         if refusal.status == StatusCode::PAYLOAD_TOO_LARGE {
             refusal.message.push_str(": send less, or raise spec.clients.limits.webhookBodyBytes");
@@ -218,13 +195,20 @@ async fn read_message(
         refusal
     })?;
     let content_type = headers::text(request, CONTENT_TYPE);
-    payload::to_message(content_type, &body, urgent_posts).map_err(|error| {
-        let is_too_long = matches!(error, payload::Error::TooLong(_));
+    let parse = || payload::to_message(content_type, &body, urgent_posts);
+    let message = site.services().webhooks.parse(body.len(), parse).await.map_err(|error| {
+        let is_too_large = matches!(error, payload::Error::TooLong(_) | payload::Error::TooComplex);
         Refusal::new(
-            if is_too_long { StatusCode::PAYLOAD_TOO_LARGE } else { StatusCode::BAD_REQUEST },
+            if is_too_large { StatusCode::PAYLOAD_TOO_LARGE } else { StatusCode::BAD_REQUEST },
             error.to_string(),
         )
-    })
+    })?;
+    Ok((message, buffer))
+}
+
+fn too_many_alerts() -> Refusal {
+    let message = "the room has too many open alerts, and has not taken all of these: resolve or close some";
+    Refusal::new(StatusCode::SERVICE_UNAVAILABLE, message)
 }
 
 fn unconfirmed() -> Refusal {
@@ -252,18 +236,4 @@ fn unauthorized() -> Refusal {
     let message = "the room, the webhook's name or its token is wrong, or the webhook was revoked: use the URL that \
                    you got at its creation, or send the header Authorization: Bearer TOKEN";
     Refusal::new(StatusCode::UNAUTHORIZED, message)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_webhook_has_its_own_rate_limit() {
-        let (limits, now) = (Limits::default(), Duration::from_secs(1000));
-        let webhook = |name: &str| (BareJid::new("ops@rooms.example.org").unwrap(), name.to_owned());
-        let allowed = |name, now| limits.charge(&webhook(name), 2, now).is_ok();
-        assert_eq!(["ci", "ci", "ci", "alerts"].map(|name| allowed(name, now)), [true, true, false, true]);
-        assert!(allowed("ci", now + Duration::from_secs(30)));
-    }
 }

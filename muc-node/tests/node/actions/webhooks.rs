@@ -22,7 +22,7 @@ fn post(world: &mut World, room: &str, id: &str) -> Result<PostOutcome, Error> {
         id: id.into(),
         text: "disk <full>".into(),
         urgent: false,
-        alerts: Vec::new(),
+        notification: None,
     };
     world.in_room(room, RoomCommand::Post(post)).map(|response| match response {
         Response::Posted(outcome) => outcome,

@@ -11,7 +11,8 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::{Ban, RecoveryRequest, RoomId};
 pub use warren_room::command::{
-    Alert, AlertState, EraseStep, Error, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand,
+    EraseStep, Error, Id, Impact, Notification, OccupantSummary, Post, PostOutcome, Report, Response, RoomCommand,
+    Status,
 };
 
 pub(crate) use bans::{handle_bans_read, poll_bans, reload_bans};

@@ -54,9 +54,6 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
             Err(Error::Invalid("the announcement is empty: give a text".to_owned()))
         }
         RoomCommand::Announce(text) => check_text("announcement", text, MAX_ANNOUNCEMENT_CHARS),
-        RoomCommand::Post(post) if post.alerts.len() > Post::MAX_ALERTS => {
-            Err(Error::Invalid(format!("a message may report at most {} alerts", Post::MAX_ALERTS)))
-        }
         RoomCommand::Post(post) => check_text("message", &post.text, Post::MAX_TEXT_CHARS),
         RoomCommand::Occupants
         | RoomCommand::Bans

@@ -7,18 +7,21 @@ mod charset;
 mod colour;
 mod form;
 mod generic;
+mod grafana;
 mod json;
 mod markup;
+mod sentry;
 mod slack;
 mod text;
 
 use mime::Mime;
 use serde_json::{Map, Value};
 use warren_model::UrgentPosts;
-use warren_node::admin::{Alert, AlertState, Post};
+use warren_node::admin::{Notification, Post};
 
-use self::alerts::Member;
+use self::alerts::Group;
 use self::form::Form;
+use self::json::Raw;
 
 /// Why a body cannot be posted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -41,6 +44,14 @@ pub enum Error {
         max = Post::MAX_TEXT_CHARS
     )]
     TooLong(usize),
+    /// One alert, or the fields of a message, would take too much memory.
+    #[error(
+        "a part of the JSON has more than {} values, or the message more than {} bytes, so nothing was stored: post \
+         less, or a link",
+        json::MAX_VALUES,
+        json::MAX_SELECTED_BYTES
+    )]
+    TooComplex,
     /// The body should be JSON, and is not.
     #[error(
         "the JSON is invalid ({0}): write it with a tool that escapes the text, such as jq. To post it as it is, send \
@@ -68,17 +79,21 @@ pub enum Error {
 #[derive(Default)]
 pub(super) struct Message {
     pub text: String,
-    pub alerts: Vec<Alert>,
-    /// The body is an Alertmanager notification.
-    pub is_notification: bool,
+    /// The alerts, if the body is a notification of Alertmanager or Grafana.
+    pub notification: Option<Notification>,
+    /// Whether the notification concerns an alert that pages.
+    pub is_pressing: bool,
+    /// Whether the body has more alerts than a room can take, so that the notification lacks some.
+    pub has_surplus: bool,
 }
 
 impl Message {
-    pub(super) fn is_urgent(&self, urgent_posts: Option<&UrgentPosts>) -> bool {
-        if self.is_notification {
-            self.alerts.iter().any(|alert| alert.state == AlertState::Urgent)
-        } else {
-            urgent_posts == Some(&UrgentPosts::All)
+    fn with_alerts(text: String, group: Group<'_>) -> Self {
+        Self {
+            text,
+            is_pressing: group.is_pressing,
+            has_surplus: group.has_surplus(),
+            notification: Some(group.into_notification()),
         }
     }
 }
@@ -119,12 +134,13 @@ fn extract(content_type: &str, body: &[u8], urgent: Option<&UrgentPosts>) -> Res
     let text = charset::decode(body, charset)?;
     if media_type.essence_str() == "text/plain" {
         // A notification with the wrong type still pages.
-        let value = json::parse(&text).unwrap_or_default();
-        let group = alerts::group(&value, urgent);
-        if !group.is_empty() && text.chars().count() > Post::MAX_MESSAGE_CHARS {
-            return from_json(&text, urgent);
-        }
-        return Ok(with_alerts(text, &value, &group, urgent));
+        return match Raw::parse(&text).and_then(|body| Group::read(body, urgent)) {
+            Ok(Some(group)) if text.chars().count() > Post::MAX_MESSAGE_CHARS => {
+                Ok(Message::with_alerts(alertmanager::to_text(&group)?, group))
+            }
+            Ok(Some(group)) => Ok(Message::with_alerts(text.to_string(), group)),
+            Ok(None) | Err(_) => Ok(text.to_string().into()),
+        };
     }
     if text.trim_start().starts_with('{') {
         return from_json(&text, urgent);
@@ -132,7 +148,7 @@ fn extract(content_type: &str, body: &[u8], urgent: Option<&UrgentPosts>) -> Res
     match from_form(&Form::urlencoded(text.trim(), charset), urgent)? {
         Some(message) => Ok(message),
         None if media_type.essence_str() == "application/json" => from_json(&text, urgent),
-        None => Ok(text.into()),
+        None => Ok(text.into_owned().into()),
     }
 }
 
@@ -146,33 +162,31 @@ fn from_form(form: &Form, urgent: Option<&UrgentPosts>) -> Result<Option<Message
     if let Some(message) = data.filter(|message| !message.text.is_empty()) {
         return Ok(Some(message));
     }
+    let sizes = ["text", "blocks", "attachments"].map(|name| form.get(name).ok().flatten().map_or(0, str::len));
+    if sizes.into_iter().sum::<usize>() > json::MAX_SELECTED_BYTES {
+        return Err(Error::TooComplex);
+    }
     let mut message = Map::new();
     if let Some(text) = form.get("text")? {
         message.insert("text".to_owned(), text.into());
     }
     for name in ["blocks", "attachments"] {
         if let Some(list) = form.get(name)?.filter(|list| list.trim_start().starts_with('[')) {
-            message.insert(name.to_owned(), json::parse(list)?);
+            message.insert(name.to_owned(), Raw::parse(list)?.to_value()?);
         }
     }
     Ok((!message.is_empty()).then(|| slack::to_text(&Value::Object(message)).into()))
 }
 
-/// Uses the first format that finds any text.
 fn from_json(json: &str, urgent: Option<&UrgentPosts>) -> Result<Message, Error> {
-    let value = json::parse(json)?;
-    let mut group = alerts::group(&value, urgent);
-    let mut text = alertmanager::to_text(&value, &mut group);
-    for format in [slack::to_text, generic::to_text] {
-        if text.is_empty() {
-            text = format(&value);
-        }
+    let body = Raw::parse(json)?;
+    if let Some(group) = Group::read(body, urgent)? {
+        return Ok(Message::with_alerts(alertmanager::to_text(&group)?, group));
     }
-    Ok(with_alerts(text, &value, &group, urgent))
-}
-
-fn with_alerts(text: String, value: &Value, group: &[Member<'_>], urgent: Option<&UrgentPosts>) -> Message {
-    Message { text, alerts: alerts::for_room(value, group, urgent), is_notification: !group.is_empty() }
+    match sentry::to_text(body)? {
+        Some(text) => Ok(text.into()),
+        None => Ok(generic::to_text(&body.select(generic::FIELDS)?).into()),
+    }
 }
 
 #[cfg(test)]

@@ -1,5 +1,7 @@
 //! Turns the bytes of a body into text.
 
+use std::borrow::Cow;
+
 use encoding_rs::{Encoding, UTF_8};
 use mime::Mime;
 
@@ -12,7 +14,7 @@ pub(super) fn of(media_type: &Mime) -> Result<&'static Encoding, Error> {
 }
 
 /// A byte order mark takes precedence, and is removed. No text has a NUL, but UTF-16 that is read as UTF-8 does.
-pub(super) fn decode(bytes: &[u8], charset: &'static Encoding) -> Result<String, Error> {
+pub(super) fn decode<'a>(bytes: &'a [u8], charset: &'static Encoding) -> Result<Cow<'a, str>, Error> {
     let (text, charset, is_malformed) = charset.decode(bytes);
-    if is_malformed || text.contains('\0') { Err(Error::NotText(charset.name())) } else { Ok(text.into_owned()) }
+    if is_malformed || text.contains('\0') { Err(Error::NotText(charset.name())) } else { Ok(text) }
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 /// A colour whose channels differ by less is a shade of grey.
 const MIN_CHROMA: i32 = 48;
 
-/// Returns the mark with a space, or nothing for a colour that has no common meaning.
+/// Returns the mark, or nothing for a colour that has no common meaning.
 pub(super) fn mark(colour: &Value) -> &'static str {
     let rgb = match colour.as_str().map(str::to_lowercase).as_deref() {
         Some("good" | "green") => Some(0x00_ff_00),
@@ -15,9 +15,9 @@ pub(super) fn mark(colour: &Value) -> &'static str {
         None => colour.as_u64().and_then(|number| u32::try_from(number).ok()),
     };
     match rgb.and_then(hue) {
-        Some(0..20 | 330..) => "🔴 ",
-        Some(20..70) => "🟡 ",
-        Some(70..175) => "🟢 ",
+        Some(0..20 | 330..) => "🔴",
+        Some(20..70) => "🟡",
+        Some(70..175) => "🟢",
         _ => "",
     }
 }

@@ -1,5 +1,7 @@
 //! Forms, both URL-encoded and multipart. Slack's clients send their JSON in the field `payload`.
 
+use std::borrow::Cow;
+
 use axum::body::Body;
 use axum::extract::{DefaultBodyLimit, FromRequest, Multipart, Request};
 use axum::http::header::CONTENT_TYPE;
@@ -34,7 +36,7 @@ impl Form {
             let value = body.split('&').find_map(|field| field.strip_prefix(name)?.strip_prefix('='))?;
             let value = value.replace('+', " ");
             let (bytes, charset, _) = charset.encode(&value);
-            let value = decode(&percent_decode(&bytes).collect::<Vec<u8>>(), charset);
+            let value = decode(&percent_decode(&bytes).collect::<Vec<u8>>(), charset).map(Cow::into_owned);
             Some((name.to_owned(), if is_unencoded { Err(Error::UnencodedForm) } else { value }))
         };
         Self(MESSAGE_FIELDS.into_iter().filter_map(field).collect())
@@ -52,7 +54,7 @@ impl Form {
                 let name = part.name().unwrap_or_default().to_owned();
                 let charset = charset::of(&part.content_type().unwrap_or(media_type.as_ref()).parse()?);
                 let bytes = part.bytes().await?;
-                fields.push((name, charset.and_then(|charset| decode(&bytes, charset))));
+                fields.push((name, charset.and_then(|charset| decode(&bytes, charset).map(Cow::into_owned))));
             }
             Ok(Self(fields))
         };
@@ -70,7 +72,7 @@ impl Form {
     pub fn into_text(self) -> Result<String, Error> {
         let is_single = self.0.len() == 1;
         let line = |(name, value): (String, Result<String, Error>)| {
-            if is_single { value } else { Ok(format!("{name}: {}", value?)) }
+            if is_single { value } else { Ok(text::join([format!("{name}:"), value?], " ")) }
         };
         Ok(text::lines(self.0.into_iter().map(line).collect::<Result<Vec<_>, _>>()?))
     }

@@ -40,9 +40,18 @@ fn replace_emphasis(markup: &str) -> String {
         let convert = |(index, span): (usize, &str)| {
             if index % 2 == 0 { halve_markers(&halve_markers(span, "**"), "~~") } else { span.to_owned() }
         };
-        spans.map(convert).collect::<Vec<_>>().join("`")
+        interleave(spans.map(convert), '`')
     };
-    markup.split('\n').map(convert).collect::<Vec<_>>().join("\n")
+    interleave(markup.split('\n').map(convert), '\n')
+}
+
+/// Unlike a slice's `join`, this needs no memory for each part.
+fn interleave(parts: impl Iterator<Item = String>, separator: char) -> String {
+    let joined = parts.reduce(|mut text, part| {
+        text.push(separator);
+        text + &part
+    });
+    joined.unwrap_or_default()
 }
 
 /// A pair of markers must enclose whole words, so that `2**8` and `**/*.rs` stay intact.

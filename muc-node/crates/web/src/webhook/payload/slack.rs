@@ -7,6 +7,7 @@ use super::json::{display, items};
 use super::text::{join, lines, link};
 use super::{blocks, colour, markup};
 
+/// The text, the blocks and the attachments.
 pub(super) fn to_text(message: &Value) -> String {
     let blocks = blocks::to_text(&message["blocks"]);
     // If a message has blocks, `text` only stands in for them.
@@ -14,17 +15,16 @@ pub(super) fn to_text(message: &Value) -> String {
     let text = if needs_text { plain(&message["text"]) } else { String::new() };
     let props = &message["props"];
     let attachments = items(&message["attachments"]).chain(items(&props["attachments"])).map(attachment);
-    let body = lines([text, blocks].into_iter().chain(attachments).chain([plain(&props["card"])]));
-    if body.is_empty() {
-        return body;
-    }
-    let priority = match message["priority"]["priority"].as_str() {
-        Some("urgent") => "[URGENT] ",
-        Some("important") => "[IMPORTANT] ",
+    lines([text, blocks].into_iter().chain(attachments).chain([plain(&props["card"])]))
+}
+
+/// The mark for Mattermost's priority of a message.
+pub(super) fn priority(message: &Value) -> &'static str {
+    match message["priority"]["priority"].as_str() {
+        Some("urgent") => "[URGENT]",
+        Some("important") => "[IMPORTANT]",
         _ => "",
-    };
-    // Slack has no `title`, but generic senders put one beside `text`.
-    format!("{priority}{}", lines([plain(&message["title"]), body]))
+    }
 }
 
 fn attachment(attachment: &Value) -> String {
@@ -43,7 +43,7 @@ fn attachment(attachment: &Value) -> String {
         content = lines([part("fallback"), content]);
     }
     if !content.is_empty() {
-        content.insert_str(0, colour::mark(&attachment["color"]));
+        content = join([colour::mark(&attachment["color"]).to_owned(), content], " ");
     }
     let actions = items(&attachment["actions"])
         .map(|action| link(&plain(action.get("text").unwrap_or(&action["name"])), &display(&action["url"])));
