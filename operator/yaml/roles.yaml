@@ -46,7 +46,7 @@ rules:
   verbs: [get, update, patch]            # get: for kubectl scale --timeout and for autoscalers
 - apiGroups: [warren.chat]
   resources: [mucservices/personaldata]
-  verbs: [create]                        # kubectl warren occupants, bans, log, export and backup; listing accounts
+  verbs: [create]                        # kubectl warren occupants, alerts, bans, log, export and backup; listing accounts
 - apiGroups: [warren.chat]
   resources: [mucservices/moderate]
   verbs: [create]                        # kubectl warren kick, ban, unban, destroy, announce, erase and peer rotate-key

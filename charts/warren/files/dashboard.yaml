@@ -6,6 +6,7 @@
 - [Connected to the XMPP server, bool, "sum by (job, namespace, app_kubernetes_io_instance) (warren_link_online)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}}"]
 - [Occupants, short, "sum by (job, namespace, app_kubernetes_io_instance) (warren_occupants)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}}"]
 - [Rooms in memory, short, "sum by (job, namespace, app_kubernetes_io_instance) (warren_rooms_loaded)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}}"]
+- [Open alerts, short, "sum by (job, namespace, app_kubernetes_io_instance, state) (warren_open_alerts)", "{{namespace}} {{app_kubernetes_io_instance}} {{job}} {{state}}"]
 - [Stanzas in, ops, "sum by (pod, instance) (rate(warren_stanzas_in_total[$__rate_interval]))", "{{pod}} {{instance}}"]
 - [Stanzas out, ops, "sum by (pod, instance) (rate(warren_deliveries_total[$__rate_interval]))", "{{pod}} {{instance}}"]
 - [Stanzas refused by limits, ops, "sum by (limit) (rate(warren_stanzas_refused_total[$__rate_interval]))", "{{limit}}"]

@@ -8,6 +8,7 @@
 //! call does not delay messages.
 
 mod accounts;
+mod alerts;
 pub mod audit;
 mod backup;
 mod confirm_clock;

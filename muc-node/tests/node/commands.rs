@@ -1,6 +1,7 @@
 //! Tests of command output. `WARREN_GOLDEN=1 cargo test -p warren-muc-node` regenerates the golden files.
 
 mod admin;
+pub mod alerts;
 mod direct_users;
 pub mod erase;
 mod init;

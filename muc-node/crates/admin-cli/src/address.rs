@@ -83,7 +83,7 @@ pub(crate) async fn complete(service: &dyn Service, mut request: Request) -> Res
             | AccountRequest::CreateWebhook { room, .. }
             | AccountRequest::RevokeWebhook { room, .. },
         ) => (Some(room), None),
-        Request::Bans { room } | Request::Announce { room, .. } => (room.as_mut(), None),
+        Request::Alerts { room } | Request::Bans { room } | Request::Announce { room, .. } => (room.as_mut(), None),
         Request::Kick { room, user, .. } | Request::Ban { room, user, .. } | Request::Unban { room, user } => {
             (room.as_mut(), Some(user))
         }
@@ -165,6 +165,7 @@ mod tests {
         let site = || Fixture::replying([json!({"domains": {"rooms": "rooms.lit", "users": "users.lit"}})]);
         for command in [
             "occupants ROOM",
+            "alerts ROOM",
             "delivery ROOM",
             "log ROOM",
             "bans --room ROOM",

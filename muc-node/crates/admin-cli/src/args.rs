@@ -24,6 +24,11 @@ pub enum Command {
     Rooms(Output),
     /// List the occupants of a room
     Occupants(OccupantsArgs),
+    /// List the open alerts of a room or of all rooms
+    ///
+    /// An alert is paging, acknowledged, or quiet if it is a warning that nobody has acknowledged. An urgent message is
+    /// listed while it pages.
+    Alerts(AlertsArgs),
     /// Print the log of a room
     Log(LogArgs),
     /// Show on which sites a message is stored
@@ -132,6 +137,16 @@ pub struct OccupantsArgs {
     /// Name or address of the room, such as lobby or lobby@rooms.example.org
     #[arg(value_name = "ROOM", value_parser = parse_room_jid)]
     pub room: BareJid,
+    #[command(flatten)]
+    pub output: Output,
+}
+
+/// The arguments of `alerts`.
+#[derive(Clone, Debug, Args)]
+pub struct AlertsArgs {
+    /// Name or address of the room, such as incidents or incidents@rooms.example.org [default: all rooms]
+    #[arg(value_name = "ROOM", value_parser = parse_room_jid)]
+    pub room: Option<BareJid>,
     #[command(flatten)]
     pub output: Output,
 }

@@ -5,6 +5,7 @@
 
 mod accounts;
 pub mod address;
+mod alerts;
 mod args;
 mod backup;
 pub mod build;
@@ -71,6 +72,7 @@ async fn dispatch(command: &Command, shared: Arc<dyn Service>, console: &mut Con
         Command::Peers(args) => list::peers(*args, service, console).await,
         Command::Rooms(output) => list::rooms(*output, service, console).await,
         Command::Occupants(args) => list::occupants(args, service, console).await,
+        Command::Alerts(args) => alerts::run(args, service, console).await,
         Command::Delivery(args) => list::delivery(args, service, console).await,
         Command::Bans(args) => list::bans(args, service, console).await,
         Command::Log(args) => log::run(args, service, console).await,

@@ -226,7 +226,7 @@ mod tests {
 
     #[tokio::test]
     async fn an_empty_list_is_a_remark_or_an_empty_array() {
-        for command in ["peers", "rooms", "bans", "occupants tea@rooms.lit"] {
+        for command in ["peers", "rooms", "bans", "alerts", "alerts tea@rooms.lit", "occupants tea@rooms.lit"] {
             let run = Fixture::replying([]).run(command).await;
             assert!(run.succeeded() && run.output.is_empty() && run.error.contains(" no "), "{run:?}");
             assert_eq!(Fixture::replying([]).run(&format!("{command} -o json")).await.json(), json!([]));

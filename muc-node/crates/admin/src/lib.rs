@@ -26,7 +26,8 @@ pub use self::link::{LinkBearer, LinkUsage};
 pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site, StandbyPart};
 pub use self::recovery::{Recovery, RecoverySource, RecoveryState, SourceState};
 pub use self::reply::{
-    Ban, Delivery, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteDelivery, SiteErasure,
+    Alert, Ban, Delivery, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteDelivery,
+    SiteErasure,
 };
 pub use self::request::{Access, Request};
 pub use self::status::{

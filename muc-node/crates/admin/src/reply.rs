@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use jid::{BareJid, Jid};
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -26,6 +27,8 @@ pub enum Reply {
     Room(Room),
     /// One occupant.
     Occupant(Occupant),
+    /// One open alert.
+    Alert(Box<Alert>),
     /// The delivery status of a message.
     Delivery(Delivery),
     /// One ban.
@@ -108,6 +111,36 @@ pub enum RoomOrigin {
     /// A value that this build does not know.
     #[serde(other)]
     Unknown,
+}
+
+/// An open alert of a webhook, or an urgent message that still pages.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Alert {
+    /// The room's address.
+    pub room: BareJid,
+    /// Identifies the alert within the room.
+    pub id: String,
+    /// `paging`, `acknowledged`, or `quiet` for a warning that nobody has acknowledged.
+    pub state: String,
+    /// Whether it pages unless it is acknowledged.
+    pub critical: bool,
+    /// The alert's name. `None` for an urgent message.
+    pub name: Option<String>,
+    /// One line of text. It is empty for an urgent message that has left the room's recent history.
+    pub summary: String,
+    /// The nickname of the webhook or the person.
+    pub author: String,
+    /// The sites that have reported it.
+    pub sites: Vec<String>,
+    /// When it began.
+    pub start: Option<Timestamp>,
+    /// When it was last reported.
+    pub last_heard: Option<Timestamp>,
+    /// The nicknames of the first people who have acknowledged it. One is empty if the person has been erased.
+    pub acknowledged_by: Vec<String>,
+    /// The stanza id of the message that has announced it.
+    pub message: Option<String>,
 }
 
 /// The sites on which a message is stored.

@@ -67,6 +67,11 @@ pub enum Request {
         /// The room's address.
         room: BareJid,
     },
+    /// Lists the open alerts by room, the most pressing first, one `Alert` each.
+    Alerts {
+        /// The room, or `None` for all rooms.
+        room: Option<BareJid>,
+    },
     /// Shows on which sites a message is stored. Yields one `Delivery`.
     Delivery {
         /// The room's address.
@@ -202,6 +207,7 @@ impl Request {
             Self::ConfirmClock { .. } => "confirm-clock",
             Self::Rooms => "rooms",
             Self::Occupants { .. } => "occupants",
+            Self::Alerts { .. } => "alerts",
             Self::Delivery { .. } => "delivery",
             Self::Log { .. } | Self::Search { .. } => "log",
             Self::Export { .. } => "export",
@@ -226,6 +232,7 @@ impl Request {
                 Access::Inspect
             }
             Self::Occupants { .. }
+            | Self::Alerts { .. }
             | Self::Delivery { .. }
             | Self::Log { .. }
             | Self::Search { .. }

@@ -7,7 +7,7 @@ use jid::BareJid;
 use warren_model::files::FileId;
 use warren_model::{Ban, RecoveryRequest, RoomId};
 use warren_node::admin::{Command, EraseStep, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand};
-use warren_room::command::DeliveryReport;
+use warren_room::command::{DeliveryReport, Listing};
 use warren_room::erasure::Report;
 
 /// A command of type `C` whose reply has the type `R`.
@@ -37,6 +37,11 @@ fn ban_list<C>(command: C) -> Call<C, Vec<Ban>> {
 pub(super) fn occupants() -> RoomCall<Vec<OccupantSummary>> {
     let decode = |response| if let Response::Occupants(occupants) = response { Some(occupants) } else { None };
     Call { command: RoomCommand::Occupants, decode }
+}
+
+pub(super) fn alerts(offset: usize) -> RoomCall<Listing> {
+    let decode = |response| if let Response::Alerts(listing) = response { Some(listing) } else { None };
+    Call { command: RoomCommand::Alerts { offset }, decode }
 }
 
 pub(super) fn delivery(id: Option<String>) -> RoomCall<(String, Option<DeliveryReport>)> {

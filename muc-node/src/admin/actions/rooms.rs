@@ -8,6 +8,7 @@ use warren_admin::{Delivery, Error, ErrorKind, Occupant, Outcome, Reply, SiteDel
 use warren_model::Ban;
 use warren_model::files::FileId;
 use warren_node::admin::{OccupantSummary, Post, PostOutcome};
+use warren_room::command::Listing;
 
 use super::execute::in_room;
 use super::{calls, counted, outcome};
@@ -110,6 +111,11 @@ pub(super) async fn announce(context: &Arc<Context>, room: &BareJid, text: Strin
 /// Posts a webhook's message, on whichever node owns the room.
 pub(crate) async fn post(context: &Arc<Context>, room: &BareJid, post: Post) -> Result<PostOutcome, Error> {
     in_room(context, room, calls::post(post)).await
+}
+
+/// Reads one page of a room's open alerts.
+pub(crate) async fn alerts(context: &Arc<Context>, room: &BareJid, offset: usize) -> Result<Listing, Error> {
+    in_room(context, room, calls::alerts(offset)).await
 }
 
 /// Has a room fetch one of its files from another site.

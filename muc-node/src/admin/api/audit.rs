@@ -137,7 +137,7 @@ impl<'a> Arguments<'a> {
                 Self { text: Some(text), ..none }
             }
             Request::Export { jid } => Self { jid: Some(jid), ..none },
-            Request::Bans { room } => Self { room: room.as_ref(), ..none },
+            Request::Alerts { room } | Request::Bans { room } => Self { room: room.as_ref(), ..none },
             Request::Kick { room, user, reason } | Request::Ban { room, user, reason } => {
                 Self { room: room.as_ref(), user: Some(user), text: reason.as_deref(), ..none }
             }

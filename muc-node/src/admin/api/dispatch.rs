@@ -9,7 +9,7 @@ use warren_admin::{Access, Error, ErrorKind, Replies, Reply, Request};
 use super::audit::Audit;
 use super::backup::Backups;
 use super::reads::{self, RoomListings};
-use super::{Context, Sink, accounts, confirm_clock, pairing, peer_check, status};
+use super::{Context, Sink, accounts, alerts, confirm_clock, pairing, peer_check, status};
 use crate::admin::actions;
 
 /// The maximum number of concurrent calls in each class of [`Access`]. The classes are counted separately, so that many
@@ -95,6 +95,7 @@ impl Handlers {
             Request::Search { room, text, after, since, follow } => {
                 reads::log(context, room, after, since, Some(text), follow, out).await
             }
+            Request::Alerts { room } => alerts::list(context, room, out).await,
             Request::Export { jid } => reads::export(context, jid, out).await,
             Request::Backup => self.backups.run(context, out).await,
             Request::RecordBackup => super::backup::record(context).await,

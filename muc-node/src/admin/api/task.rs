@@ -14,6 +14,7 @@ use warren_admin::{Error, ErrorKind};
 use warren_model::Shard;
 
 use super::Context;
+use super::alerts::RoomsWithAlerts;
 use super::members::Member;
 use super::peer_check::Probe;
 use super::reads::LoadedRooms;
@@ -41,6 +42,7 @@ async fn run_task(context: &Arc<Context>, name: &str, input: &[u8]) -> Result<Ve
         LocalPeerings::NAME => run_encoded::<LocalPeerings>(context, input).await,
         Execute::NAME => run_encoded::<Execute>(context, input).await,
         LoadedRooms::NAME => run_encoded::<LoadedRooms>(context, input).await,
+        RoomsWithAlerts::NAME => run_encoded::<RoomsWithAlerts>(context, input).await,
         Probe::NAME => run_encoded::<Probe>(context, input).await,
         _ => Err(Error::new(ErrorKind::Internal, format!("the node {} does not know the task {name}", context.name()))),
     }

@@ -18,6 +18,7 @@ use warren_egress::OutageKind;
 use warren_model::capacity::StoreSpace;
 use warren_node::monitor::{GapTotals, Histogram};
 use warren_room::GapDirection;
+use warren_room::command::Counts;
 
 use crate::admin::health::Health;
 use crate::admin::status::fleet::Sites;
@@ -61,6 +62,7 @@ impl Collector for StatusCollector {
         histogram(&mut metric, &snapshot.sample.message_latency)?;
         let build = [("version", env!("CARGO_PKG_VERSION")), ("commit", warren_admin_cli::build::commit())];
         gauges(to, ("build_info", None), "1, with the program's version and commit as labels", [(build, 1_u32)])?;
+        encode_alerts(to, snapshot.sample.open_alerts)?;
         encode_peers(to, &snapshot.sample.peers)?;
         encode_peer_links(to, &snapshot.sample.peers)?;
         encode_fleet(to, &self.0.observations().fleet())?;
@@ -69,6 +71,12 @@ impl Collector for StatusCollector {
         encode_recovery(to, snapshot.sample.recovery.as_ref())?;
         encode_conditions(to, &snapshot)
     }
+}
+
+fn encode_alerts(to: &mut DescriptorEncoder<'_>, counts: Counts) -> fmt::Result {
+    let states = [("paging", counts.paging), ("acknowledged", counts.acknowledged), ("quiet", counts.quiet)];
+    let series = states.map(|(state, count)| ([("state", state)], count));
+    gauges(to, ("open_alerts", None), "Open alerts and urgent messages in this node's rooms", series)
 }
 
 fn encode_peers(to: &mut DescriptorEncoder<'_>, peers: &[PeerSample]) -> fmt::Result {

@@ -7,6 +7,7 @@ use warren_model::conversation::is_conversation;
 use warren_model::{Now, Transport};
 use warren_node::Node;
 use warren_node::monitor::Histogram;
+use warren_room::command::Counts;
 
 use super::domains::Domains;
 use super::files::Quotas;
@@ -38,6 +39,7 @@ pub(crate) struct Sample {
     pub rooms: usize,
     pub sessions: usize,
     pub copies: usize,
+    pub open_alerts: Counts,
     pub store_backlog_bytes: usize,
     pub message_latency: Histogram,
     pub domains: Domains,
@@ -90,6 +92,7 @@ impl Sample {
             rooms: node.rooms().count(),
             sessions: node.rooms().map(warren_room::Room::session_count).sum(),
             copies: node.rooms().filter(|room| !is_conversation(room.jid()) && is_copy(room.config())).count(),
+            open_alerts: count_alerts(node),
             store_backlog_bytes: store.backlog(),
             message_latency: node.monitor().message_latency().clone(),
             peers: peers::sample(node, link, &domains, now.mono),
@@ -103,4 +106,14 @@ impl Sample {
             unknown_sites: node.monitor().unknown_sites().map(str::to_owned).collect(),
         }
     }
+}
+
+fn count_alerts(node: &Node) -> Counts {
+    let mut total = Counts::default();
+    for counts in node.rooms().map(warren_room::Room::alert_counts) {
+        total.paging += counts.paging;
+        total.acknowledged += counts.acknowledged;
+        total.quiet += counts.quiet;
+    }
+    total
 }
