@@ -220,7 +220,6 @@ impl FaultInjection {
                 room_not_moved: injection == Some(Self::RoomNotMoved),
                 ban_not_forwarded: injection == Some(Self::BanNotForwarded),
                 any_site_acts_for_owner: injection == Some(Self::AnySiteActsForOwner),
-                sync_skips_messages: false,
                 recovered_twice: injection == Some(Self::RecoveredTwice),
                 removed_text_served: injection == Some(Self::RemovedTextServed),
                 access_not_recovered: injection == Some(Self::AccessNotRecovered),
@@ -230,6 +229,7 @@ impl FaultInjection {
                 presence_choice_not_stored: injection == Some(Self::PresenceChoiceNotStored),
                 peer_mentions_ignored: injection == Some(Self::PeerMentionsIgnored),
                 later_reactions_overtake: injection == Some(Self::LaterReactionsOvertake),
+                ..warren_room::FaultInjection::default()
             },
         }
     }
