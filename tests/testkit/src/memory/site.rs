@@ -53,6 +53,10 @@ pub struct MemorySite {
     pub pushes: Vec<PushRequest>,
     /// If set, the push service is down, and each page fails with this time until its retry.
     pub push_retry_after: Option<Duration>,
+    /// The deliberate faults of the rooms, from the next start on.
+    pub faults: warren_room::FaultInjection,
+    /// The number of commits so far.
+    pub commits: u64,
 }
 
 struct Running {
@@ -83,6 +87,8 @@ impl MemorySite {
             has_random_epochs: false,
             pushes: Vec::new(),
             push_retry_after: None,
+            faults: warren_room::FaultInjection::default(),
+            commits: 0,
         }
     }
 
@@ -172,7 +178,14 @@ impl MemorySite {
             epochs: alone.map_or_else(Epochs::none, Epochs::all),
             seed: self.seed(),
             lane,
-            host: warren_node::host::Settings { check_invariants: true, ..warren_node::host::Settings::default() },
+            host: warren_node::host::Settings {
+                check_invariants: true,
+                faults: warren_node::host::FaultInjection {
+                    room: self.faults,
+                    ..warren_node::host::FaultInjection::default()
+                },
+                ..warren_node::host::Settings::default()
+            },
             egress: warren_egress::Settings { check_invariants: true, ..warren_egress::Settings::default() },
         };
         let mut requests = Vec::new();
@@ -419,6 +432,7 @@ impl MemorySite {
     }
 
     fn commit(&mut self, lane: Lane, work: Work) -> Result<Option<Completion>> {
+        self.commits += 1;
         let write_id = work.write_id();
         let result: Result<Batch, CommitError> = self.store.commit(lane, &[work]);
         Ok(match (result, write_id) {
