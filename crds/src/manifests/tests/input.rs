@@ -84,6 +84,15 @@ fn errors_in_domains_and_hosts_name_the_cause() {
 }
 
 #[test]
+fn severity_that_is_an_expression_gets_a_warning() {
+    let secret = "---\napiVersion: v1\nkind: Secret\nmetadata: {name: s}\nstringData: {token: 0123456789abcdef}\n";
+    let service = "clients: {domain: example.org}";
+    let room = "webhooks: [{name: a, tokenSecretRef: {name: s, key: token}, urgentSeverities: ['a|b', 'priority=P1']}]";
+    let manifests = read(Site { service, room, peer: "" }.text() + secret);
+    assert_single_diagnostic(&manifests, Severity::Warning, "spec.webhooks[0].urgentSeverities[1]", "every alert page");
+}
+
+#[test]
 fn peer_entries_that_match_nothing_get_a_warning() {
     let vouch = read(Site::default().text().replace("[example.net]", "[rooms.example.net]"));
     assert_single_diagnostic(&vouch, Severity::Warning, "spec.vouch.domains[0]", "not the domain of its users");

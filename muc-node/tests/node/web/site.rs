@@ -1,7 +1,7 @@
 //! A site as a browser sees it.
 
 use std::net::SocketAddr;
-use std::ops::Deref;
+use std::ops::{Deref, DerefMut};
 
 use anyhow::ensure;
 use tokio::net::TcpStream;
@@ -25,6 +25,12 @@ impl Deref for WebSite {
 
     fn deref(&self) -> &Site {
         &self.site
+    }
+}
+
+impl DerefMut for WebSite {
+    fn deref_mut(&mut self) -> &mut Site {
+        &mut self.site
     }
 }
 

@@ -1,5 +1,6 @@
 //! Posts to a webhook over HTTP.
 
+use serde_json::json;
 use warren_testkit::peers::xml::body_of;
 
 use super::alerts::URGENT;
@@ -131,7 +132,7 @@ async fn only_a_firing_alert_with_a_listed_severity_is_urgent() {
     for (status, severity, is_urgent) in
         [("firing", "warning", false), ("firing", "critical", true), ("resolved", "critical", false)]
     {
-        let body = serde_json::json!({"alerts": [
+        let body = json!({"alerts": [
             {"status": "firing", "labels": {"severity": "info"}},
             {"status": status, "labels": {"severity": severity}},
         ]});
@@ -142,17 +143,35 @@ async fn only_a_firing_alert_with_a_listed_severity_is_urgent() {
 }
 
 #[tokio::test]
-async fn urgent_post_above_the_limit_is_delivered_normally_with_a_warning() {
+async fn every_post_of_an_urgent_webhook_is_urgent() {
     let site = WebSite::on_loopback("").await;
     let mut ann = site.occupant().await;
-    // On a slow machine, the allowance partly recovers between the posts.
-    for earlier in 0..20 {
-        let response = http(site.addr, &format!("POST /hooks/ops/siren/{TOKEN}"), &[], "Fire on deck").await;
-        let is_warned = response.json()["warning"].is_string();
-        assert_eq!(ann.skip_to("Fire on deck").await.contains(URGENT), !is_warned);
-        if is_warned {
-            return assert!(earlier >= 5 && response.status == 200, "{earlier}: {response:?}");
-        }
+    for _ in 0..20 {
+        assert_eq!(http(site.addr, &format!("POST /hooks/ops/siren/{TOKEN}"), &[], "Fire on deck").await.status, 200);
+        assert!(ann.skip_to("Fire on deck").await.contains(URGENT));
     }
-    panic!("the rate limit was never reached");
+}
+
+#[tokio::test]
+async fn main_text_arrives_beside_other_fields_and_keeps_its_markup() {
+    let site = WebSite::on_loopback("").await;
+    let mut ann = site.occupant().await;
+    let sentry = json!({
+        "project_name": "Shop", "level": "error", "message": "", "culprit": "cart.add", "url": "https://sentry.example/1",
+        "event": {"title": "KeyError: 'sku'"},
+    });
+    let mattermost = json!({"message": "Deploy failed", "props": {"attachments": [{"text": "exit 1"}]}});
+    let code = json!({"attachments": [{"color": "danger", "text": "```\nexit 1\n```", "footer": "prod"}]});
+    for (body, expected) in [
+        (sentry, "[ERROR] Shop: KeyError: 'sku'\ncart.add\nhttps://sentry.example/1"),
+        (mattermost, "Deploy failed\nexit 1"),
+        (code, "🔴\n```\nexit 1\n```\nprod"),
+    ] {
+        assert_eq!(
+            http(site.addr, &format!("POST /hooks/ops/alerts/{TOKEN}"), &[], &body.to_string()).await.status,
+            200
+        );
+        let message = ann.expect("a post", |stanza| body_of(stanza).is_some()).await.unwrap();
+        assert_eq!(body_of(&message).unwrap(), expected);
+    }
 }

@@ -5,6 +5,8 @@ use warren_node::admin::Post;
 use super::{Error, to_text};
 use crate::headers;
 
+mod notifications;
+
 #[path = "../../../../../../tests/fuzz/web_check.rs"]
 mod web_check;
 
@@ -269,6 +271,63 @@ fn formats_of_mattermost_grafana_flux_and_discord_arrive() {
     assert_lines(&flux, &["[ERROR] Kustomization/prod/shop BuildFailed", "no such file", "revision: main"]);
     let embed = json!({"title": "Build", "url": "https://ci.example", "fields": [{"name": "State", "value": "ok"}]});
     assert_lines(&json!({"content": "Done", "embeds": [embed]}), &["Done", "Build", "https://ci.example", "State: ok"]);
+}
+
+#[test]
+fn body_with_the_fields_of_several_formats_shows_each_text_once() {
+    assert_lines(
+        &json!({"title": "Build", "text": "Failed", "url": "https://ci.example"}),
+        &["Build", "Failed", "https://ci.example"],
+    );
+    assert_lines(&json!({"text": "Failed", "content": "Failed", "embeds": [{"title": "Log"}]}), &["Failed", "Log"]);
+    assert_lines(&json!({"content": "Failed", "attachments": [{"text": "Log"}]}), &["Failed", "Log"]);
+    assert_lines(&json!({"text": "Failed", "metadata": {"event_type": "build"}, "severity": "x"}), &["Failed"]);
+    let section = json!({"activityTitle": "Failed", "facts": [{"name": "Tests", "value": 3}]});
+    assert_lines(&json!({"title": "Build", "sections": [section]}), &["Build", "Failed", "Tests: 3"]);
+}
+
+#[test]
+fn webhooks_of_sentrys_integrations_show_the_issue() {
+    let body = |action: &str, data: Value| json!({"action": action, "installation": {"uuid": "1"}, "data": data});
+    let frames = vec![json!({"lineno": 1}); 30_000];
+    let event = json!({
+        "title": "TypeError: <a> is **null**", "message": "", "level": "error", "culprit": "cart.js",
+        "environment": "prod", "web_url": "https://s.example/1", "url": "https://s.example/api", "exception": frames,
+    });
+    assert_lines(
+        &body("triggered", json!({"event": event})),
+        &["[ERROR] TypeError: <a> is **null**", "cart.js", "environment: prod", "https://s.example/1"],
+    );
+    let issue = json!({"title": "Timeout", "level": "warning", "permalink": "https://s.example/2"});
+    assert_lines(&body("resolved", json!({"issue": issue})), &["[WARNING] resolved: Timeout", "https://s.example/2"]);
+    let metric =
+        json!({"description_title": "Critical: Errors", "description_text": "1000 events", "metric_alert": {}});
+    assert_lines(&body("critical", metric), &["Critical: Errors", "1000 events"]);
+}
+
+#[test]
+fn joined_parts_keep_their_code_blocks_and_quotations() {
+    let code = "```\nexit 1\n```";
+    let attachment = |attachment: Value| json!({"attachments": [attachment]});
+    assert_lines(&json!({"text": "> Down", "priority": {"priority": "urgent"}}), &["[URGENT]", "> Down"]);
+    assert_lines(&attachment(json!({"fields": [{"title": "Log", "value": code}]})), &["Log:", "```", "exit 1", "```"]);
+    assert_lines(&attachment(json!({"fields": [{"title": "Load", "value": "> 5"}]})), &["Load: > 5"]);
+    assert_lines(&attachment(json!({"text": "```\ncut off", "footer": "prod"})), &["```", "cut off", "```", "prod"]);
+    assert_lines(&json!({"embeds": [{"color": 65280, "description": code}]}), &["🟢", "```", "exit 1", "```"]);
+    let block = json!({"type": "section", "text": code, "url": "https://ci.example"});
+    assert_lines(&json!({"blocks": [block]}), &["```", "exit 1", "```", "(https://ci.example)"]);
+}
+
+#[test]
+fn fields_of_a_message_are_limited_and_other_fields_are_not() {
+    let many = vec![0; 20_001];
+    assert_lines(&json!({"text": "hi", "other": many}), &["hi"]);
+    let nested = json!({"$serde_json::private::RawValue": json!(many).to_string()});
+    for body in [json!({"blocks": many}), json!({"blocks": nested}), json!({"text": "x".repeat(2 << 20)})] {
+        assert_eq!(to_text(JSON, body.to_string().as_bytes()), Err(Error::TooComplex));
+    }
+    let deep = format!(r#"{{"blocks":{}{}}}"#, "[".repeat(10_000), "]".repeat(10_000));
+    assert!(matches!(to_text(JSON, deep.as_bytes()), Err(Error::InvalidJson(_))));
 }
 
 #[test]
