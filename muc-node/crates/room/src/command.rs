@@ -9,9 +9,8 @@ use serde::{Deserialize, Serialize};
 use warren_model::files::FileId;
 use warren_model::{Affiliation, Ban, Role, Webhook};
 
-use crate::erasure::Report;
-
 pub use crate::feature::erase::EraseStep;
+pub use warren_alerts::{Acknowledger, Counts, Id, Listing, Notification, Report, Row, State, Status};
 pub use warren_federation::status::{Report as DeliveryReport, State as DeliveryState};
 
 /// An administrator's command to one room.
@@ -59,6 +58,11 @@ pub enum RoomCommand {
     /// Starts to audit the archive against the peers at the site with this domain. The health of the peerings shows
     /// the result.
     Audit(String),
+    /// Lists one page of the open alerts. Results in [`Response::Alerts`].
+    Alerts {
+        /// The number of alerts to skip.
+        offset: usize,
+    },
     /// Creates a webhook with this name.
     AddWebhook(String, Webhook),
     /// Deletes the created webhook with this name.
@@ -76,12 +80,10 @@ pub struct Post {
     pub id: String,
     /// The body.
     pub text: String,
-    /// Whether the message should be urgent. With `alerts`, it is urgent only if one of them is due to page.
-    #[serde(default)]
+    /// Whether a post without a notification is urgent.
     pub urgent: bool,
-    /// The alerts that the message reports, if it is an Alertmanager notification.
-    #[serde(default)]
-    pub alerts: Vec<Alert>,
+    /// The alerts that the text reports. The room shows the text only if they have changed.
+    pub notification: Option<Notification>,
 }
 
 impl Post {
@@ -89,36 +91,12 @@ impl Post {
     pub const MAX_TEXT_CHARS: usize = 32 * Self::MAX_MESSAGE_CHARS;
     /// A longer text becomes several messages. An urgent one must cross a slow link quickly.
     pub const MAX_MESSAGE_CHARS: usize = 4096;
-    /// The maximum length of [`Self::alerts`].
-    pub const MAX_ALERTS: usize = 10_000;
-}
-
-/// One alert of a [`Post`].
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-pub struct Alert {
-    /// Identifies the alert among those of its webhook. Without a key, an urgent alert always pages and never resolves.
-    pub key: Option<u64>,
-    /// What the post reports.
-    pub state: AlertState,
-    /// The index of the line of [`Post::text`] that describes only this alert.
-    pub line: Option<usize>,
-}
-
-/// The state of an [`Alert`], in the order in which a message lists them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum AlertState {
-    /// The alert is firing, and the webhook pages for it.
-    Urgent,
-    /// The alert is firing, and pages nobody.
-    Ordinary,
-    /// The alert has ended.
-    Resolved,
 }
 
 /// What a room has done with a [`Post`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PostOutcome {
-    /// The message is in the room log.
+    /// The message is in the room log, or the alerts are in the room's set.
     Stored,
     /// The room is a replica. It has stored the message, and shows it after the primary room has accepted it.
     Forwarded,
@@ -126,10 +104,8 @@ pub enum PostOutcome {
     PrimaryUnreachable,
     /// The message was refused, because the store is too full.
     StoreFull,
-    /// Like `Stored`, but as an ordinary message, because the webhook has exceeded the rate of urgent ones.
-    StoredNotUrgent,
-    /// Like `Forwarded`, but as an ordinary message, for the same reason.
-    ForwardedNotUrgent,
+    /// The room has too many open alerts, and has taken only some of the new ones.
+    AlertsFull,
 }
 
 /// The result of a command.
@@ -144,9 +120,11 @@ pub enum Response {
     /// The erasure continues with this step.
     Erasing(Box<EraseStep>),
     /// The erasure is complete.
-    Erased(Report),
+    Erased(crate::erasure::Report),
     /// The outcome of a webhook's post.
     Posted(PostOutcome),
+    /// The open alerts.
+    Alerts(Listing),
     /// Whether the user may read the room.
     MayRead(bool),
     /// Where a message is stored.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::PeeringEvent;
-use warren_model::notification::PushRequest;
+use warren_model::notification::{PageReport, PushRequest};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Generation, Query, QueryResult, RoomConfig, Row, Seq, UnixMs};
 use warren_xmpp::Stanza;
@@ -83,6 +83,8 @@ pub enum Input {
         /// The result of the query.
         answer: QueryResult,
     },
+    /// The outcome of an [`Effect::Push`] for a page.
+    Paged(PageReport),
     /// The time given by [`crate::Room::next_deadline`] has been reached.
     Tick,
     /// The room's FederatedRoom was deleted with `deletionPolicy: Destroy` (XEP-0045 10.9).

@@ -192,11 +192,9 @@ fn is_in_prose(body: &str, mention: &Mention) -> bool {
 
 /// The users whom the author has addressed as `@name`. A bare name or a reply does not address its user, because "Ann
 /// is overboard" is for everybody.
-pub(crate) fn addressed(message: &Message) -> Vec<&BareJid> {
-    let Some(body) = Content::from_canonical(&message.content).as_ref().and_then(body::prose) else {
-        return Vec::new();
-    };
-    let marked = message.mentions.iter().flatten().filter(|mention| text::marked_name(&body, mention).is_some());
+pub(crate) fn addressed<'a>(content: &Content, mentions: &'a [Mention]) -> Vec<&'a BareJid> {
+    let Some(body) = body::prose(content) else { return Vec::new() };
+    let marked = mentions.iter().filter(|mention| text::marked_name(&body, mention).is_some());
     marked.filter_map(|mention| mention.user.as_ref()).collect()
 }
 
@@ -210,16 +208,6 @@ pub(crate) fn marked_names(content: &Content, mentions: &[Mention]) -> Vec<(Stri
     let mut all: Vec<_> = mentions.iter().filter(|mention| !mention.all).cloned().chain(unknown).collect();
     all.sort_by_key(|mention| mention.range.start);
     all.into_iter().filter_map(|mention| Some((text::marked_name(&body, &mention)?.to_owned(), mention))).collect()
-}
-
-/// The position in code points of each `@` that may start a mention on any site.
-pub(crate) fn marker_positions(content: &Content) -> Vec<usize> {
-    let Some(body) = body::prose(content) else { return Vec::new() };
-    let marked = text::scan(&body, &[], |rest, form| {
-        let name = text::tokens(rest).next()?;
-        (form == Form::Marked && !name.starts_with(char::is_whitespace)).then(|| (name.len(), Mention::default()))
-    });
-    marked.into_iter().map(|mention| mention.range.start).collect()
 }
 
 /// The addresses (RFC 5122) and ranges of a message's references (XEP-0372).

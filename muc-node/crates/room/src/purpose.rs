@@ -2,7 +2,7 @@
 
 use warren_xmpp::{IqType, Kind, MessageType, PresenceType, Stanza, ns};
 
-use crate::feature::{Moderation, acknowledgement, is_transient_message, retract, subject_only, urgent};
+use crate::feature::{Moderation, acknowledgement, alert, is_transient_message, retract, subject_only, urgent};
 
 /// The largest acknowledgement, retraction or subject that counts as [`Purpose::Upkeep`], with a peer's additions.
 const MAX_UPKEEP_BYTES: usize = 2 << 10;
@@ -30,12 +30,13 @@ impl Purpose {
         }
         let is_upkeep = content.bytes().len() <= MAX_UPKEEP_BYTES
             && (acknowledgement::reaction_target(content).is_some()
+                || alert::has_marks(content)
                 || retract::target(content).is_some()
                 || Moderation::parse(content).is_some()
                 || subject_only(content));
         if is_upkeep {
             Some(Self::Upkeep)
-        } else if urgent::is_urgent(content) {
+        } else if urgent::is_urgent(content) || alert::is_from_webhook(content) {
             Some(Self::Alert)
         } else {
             // A peer's `<fmuc/>` is not part of the message.

@@ -20,7 +20,7 @@ use warren_xmpp::{Condition, ErrorType, Stanza};
 
 use crate::command::{self, Response, RoomCommand};
 use crate::feature::{
-    self, FeatureState, Incoming, activity, affiliation, archive, blocking, change_notices, config, create, destroy,
+    self, FeatureState, Incoming, activity, affiliation, alert, archive, blocking, change_notices, config, create, destroy,
     grace, groups, pending_joins, retract, service_ban, service_settings,
 };
 use crate::federation::{Federation, FederationState, PeerFeatures, Topology};
@@ -120,7 +120,7 @@ impl Room {
             affiliations: Affiliations::restore(rows.affiliations),
             federation,
             peer_features: PeerFeatures::restore(&rows.records),
-            features: FeatureState::restore(rows.vcard, &rows.records, &messages, &info),
+            features: FeatureState::restore(rows.vcard, &rows.records, &messages, &info, now),
             ..Self::empty(info, now)
         };
         for row in rows.occupants {
@@ -137,7 +137,7 @@ impl Room {
         room.federation().resume();
         room.federation().sharing().maintain_sharing();
         retract::resume(&mut room, &rows.records, &messages);
-        feature::push::resume(&mut room, &rows.records);
+        feature::push::resume(&mut room);
         if !room.log.order().runs().is_empty() && retract::may_have_older_messages(&room.info, &messages) {
             room.federation().repair().reload_join_history();
         }
@@ -145,6 +145,7 @@ impl Room {
         room.federation().sender().joins().review_reconnections(first_effect);
         room.federation().sender().health().update_health(first_effect);
         room.federation().health().announce_outages();
+        alert::settle(&mut room);
         room.outbox.finish(effects);
         room
     }
@@ -221,12 +222,12 @@ impl Room {
                     create::destroy_if_abandoned(self);
                 }
             }
+            Input::Paged(report) => feature::push::on_report(self, &report),
             Input::Tick => {
                 grace::expire_down_domains(self);
                 pending_joins::answer_due(self);
                 archive::start_queued_queries(self);
                 feature::notify::send_late_mentions(self);
-                feature::push::send_due(self);
                 retract::delete_due_texts(self);
                 self.federation().tick();
                 create::unlock_if_due(self);
@@ -265,7 +266,10 @@ impl Room {
     /// length of `effects` and the time of the newest log row before the input.
     fn finish_input(&mut self, first_effect: usize, previous_last_at: UnixMs, effects: &mut Vec<Effect>) {
         if !self.lifecycle.is_closed() {
+            feature::webhook::log_due_alerts(self);
             self.federation().continue_background_work();
+            alert::settle(self);
+            feature::push::send_due(self);
             groups::reconcile_noted(self);
             change_notices::flush(self);
             feature::members::flush(self);
@@ -287,7 +291,8 @@ impl Room {
         let deadlines = [
             grace::deadline(&self.info, &self.occupants, &self.delivery),
             self.features.deadline(&self.outbox),
-            self.features.push.deadline(self.info.site()),
+            feature::push::deadline(self),
+            alert::deadline(self),
             self.peer_features.deadline(),
             self.topology().deadline(&self.delivery, self.outbox.now()),
             create::lock_deadline(&self.info, self.outbox.now()),
@@ -304,6 +309,7 @@ impl Room {
             && !self.features.is_resuming_join()
             && !self.features.is_scanning_log()
             && self.features.push.is_idle()
+            && !alert::keeps_loaded(self)
             && !self.federation.is_reading()
             && !self.peer_features.is_reading()
             && self.next_deadline().is_none()
@@ -399,6 +405,11 @@ impl Room {
     pub fn occupant_counts(&self) -> (usize, usize) {
         let local = self.occupants.local_len();
         (local, self.occupants.len() - local)
+    }
+
+    /// The number of open alerts.
+    pub fn alert_counts(&self) -> command::Counts {
+        self.features.alerts.counts()
     }
 
     /// The health of each peering, as administrators see it.
@@ -529,6 +540,7 @@ impl Room {
         self.delivery.on_append(&logged);
         self.federation.on_append(&logged, &self.info, &mut self.outbox);
         self.features.on_append(&logged, digest, &self.info, &mut self.outbox);
+        alert::on_append(self, &logged);
         logged
     }
 

@@ -72,6 +72,8 @@ pub const WARREN_MEMBERS: &str = "urn:warren:members:0";
 pub const WARREN_LINKS: &str = "urn:warren:links:0";
 /// The sites that share a room, and their reachability.
 pub const WARREN_SITES: &str = "urn:warren:sites:0";
+/// Alerts, urgent messages and their acknowledgements.
+pub const WARREN_ALERTS: &str = "urn:warren:alerts:0";
 /// Replies (XEP-0461).
 pub const REPLY: &str = "urn:xmpp:reply:0";
 /// The numbers of unread messages and mentions in a room.

@@ -56,6 +56,7 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
         RoomCommand::Announce(text) => check_text("announcement", text, MAX_ANNOUNCEMENT_CHARS),
         RoomCommand::Post(post) => check_text("message", &post.text, Post::MAX_TEXT_CHARS),
         RoomCommand::Occupants
+        | RoomCommand::Alerts { .. }
         | RoomCommand::Bans
         | RoomCommand::Unban(_)
         | RoomCommand::Erase(_)

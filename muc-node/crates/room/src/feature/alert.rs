@@ -1,35 +1,271 @@
-//! Treats a webhook's alerts as incidents (`docs/internals/design/0026-push.md`).
+//! Keeps the room's set of alerts (`docs/internals/design/0035-alerts.md`). Pages follow from that set alone.
 //!
-//! Only the webhook's room tracks individual alerts. Other sites and clients see `<firing/>` and `<resolved/>`. Any
-//! sender may use these elements, because they affect only that sender's own messages.
+//! The author's room writes what a message means for the set into that message, and every room folds it as it appends
+//! the message to its log, whichever way it has come.
 
-mod incidents;
-mod names;
+mod holds;
+mod list;
+mod messages;
+pub(crate) mod overtaking;
+mod records;
+mod stamps;
+mod wire;
 
-use std::borrow::Cow;
+use std::collections::BTreeSet;
+use std::time::Duration;
 
-use warren_xmpp::{Content, El};
+use jid::{BareJid, Jid};
+use warren_alerts::{
+    Arrival, Batch, Counts, Entry, Id, Intake, Notification, Person, Posted, Schedule, Set, Source, State,
+};
+use warren_model::{LogKind, Seq, UnixMs};
+use warren_xmpp::{Content, El, ns};
 
-pub(super) use self::incidents::Incidents;
-pub(super) use self::names::keep_names_of;
+use self::holds::Holds;
+pub(super) use self::list::{FEATURE, list_for_administrator};
+use self::messages::Messages;
+pub(super) use self::stamps::{needs_no_voice, stamp, urgent_stamp};
+pub(super) use self::wire::{is_firing, to_contents, without_stamps};
+pub(crate) use self::wire::{ends_pages, has_marks, is_from_webhook, paged_ids};
+use super::urgent::is_guest_of_any_site;
+use super::webhook;
+use crate::command::Post;
+use crate::io::Effect;
+use crate::mention;
+use crate::payload::{Message, Payload};
+use crate::render::contains;
+use crate::room::{Parts, Room};
+use crate::state::{DecodedRow, RoomInfo, RoomView};
 
-const NS: &str = "urn:warren:alerts:0";
+/// How often the room forgets what is too old.
+const PRUNING_INTERVAL: Duration = Duration::from_hours(1);
 
-/// Marks an urgent message whose pages end for everybody with the first acknowledgement.
-pub(super) fn firing_element() -> El {
-    El::ns("firing", NS)
+#[derive(Debug, Default)]
+pub(crate) struct Alerts {
+    set: Set,
+    intake: Intake,
+    schedule: Schedule,
+    messages: Messages,
+    holds: Holds,
+    /// The alerts whose pages have started or stopped since their records were written.
+    rescheduled: BTreeSet<Id>,
+    /// Every page that was due up to this time has been delivered.
+    delivered: UnixMs,
+    /// The value of the record that holds retention back.
+    oldest_needed: Option<Seq>,
+    next_pruning: Duration,
 }
 
-pub(super) fn is_firing(content: &Content) -> bool {
-    content.has("firing", NS)
+impl Alerts {
+    pub(crate) fn counts(&self) -> Counts {
+        self.set.counts()
+    }
+
+    /// False only if the set knows that none of these alerts needs a page.
+    pub(crate) fn may_page(&self, ids: &[Id]) -> bool {
+        ids.iter().any(|id| self.set.state(*id).is_none_or(|state| state == State::Paging))
+    }
+
+    pub(super) fn set(&self) -> &Set {
+        &self.set
+    }
+
+    pub(super) fn schedule(&self) -> &Schedule {
+        &self.schedule
+    }
+
+    pub(super) fn advance_schedule(&mut self, now: Duration) {
+        self.schedule.advance(now);
+    }
+
+    pub(super) fn delivered(&self) -> UnixMs {
+        self.delivered
+    }
+
+    /// Whether the room may have been restored, and has yet to learn from its peers which alerts have ended since.
+    pub(super) fn holds_reminders(&self) -> bool {
+        self.holds.is_after_load()
+    }
+
+    /// The stanza id of the first message that reports an alert.
+    pub(super) fn message_id(&self, id: Id) -> Option<&str> {
+        self.messages.first_id(self.set.get(id)?)
+    }
+
+    /// The position of the newest version of an urgent message.
+    pub(super) fn newest_version(&self, id: Id) -> Option<Seq> {
+        self.messages.newest(id.into())
+    }
+
+    /// Starts the pages of those alerts that need them.
+    fn start_pages(&mut self, ids: impl IntoIterator<Item = Id>, view: RoomView<'_>) {
+        for id in ids.into_iter().filter(|id| self.set.state(*id) == Some(State::Paging)) {
+            if self.schedule.start(id, view.now) {
+                self.rescheduled.insert(id);
+            }
+        }
+    }
+
+    fn stop_pages(&mut self) {
+        for id in self.set.take_silenced() {
+            if self.schedule.stop(id) {
+                self.rescheduled.insert(id);
+            }
+        }
+    }
+
+    /// Returns the alerts that may need a page now.
+    fn fold(&mut self, entries: &[Entry], arrival: Arrival) -> Vec<Id> {
+        let touched = entries.iter().flat_map(|entry| self.set.apply(entry, arrival)).collect();
+        self.stop_pages();
+        touched
+    }
 }
 
-/// Ends the pages of the same author's message with this `id` attribute.
-pub(super) fn resolved_element(id: &str) -> El {
-    El::ns("resolved", NS).attr("id", id)
+/// Identifies a person, who has an account of the same name on each of the room's equal sites.
+pub(super) fn person(info: &RoomInfo, user: &BareJid) -> Person {
+    let shared = user.node().filter(|_| info.policy().is_user_of_equal_site(user));
+    let address = shared.map(|name| info.jid().domain().with_node(name));
+    Person { id: Id(info.keys().message_digest(address.as_ref().unwrap_or(user), b"push ").0), jid: user.clone() }
 }
 
-/// The ids in a message's [`resolved_element`]s.
-pub(crate) fn resolved_ids(content: &Content) -> impl Iterator<Item = Cow<'_, str>> {
-    content.iter().filter(|child| child.is("resolved", NS)).filter_map(|child| child.attr("id"))
+fn arrival(view: RoomView<'_>) -> Arrival {
+    Arrival { at: view.now.wall, position: view.log.head() }
+}
+
+/// Folds a new log entry.
+pub(crate) fn on_append(room: &mut Room, logged: &DecodedRow) {
+    if let (Payload::Message(message), LogKind::Message) = (&logged.payload, logged.row.kind)
+        && message.retracted.is_none()
+        && contains(&message.content, ns::WARREN_ALERTS.as_bytes())
+        && let Ok(content) = Content::parse(&message.content)
+    {
+        fold_logged(room, logged, message, &content);
+    }
+}
+
+/// Folds a live urgent message or reaction that other software has logged first, and which therefore has no stamp.
+pub(super) fn on_publish(room: &mut Room, logged: &DecodedRow, content: &Content) {
+    if let (Payload::Message(message), Some(author), Some(_)) = (&logged.payload, &logged.row.jid, &logged.row.ingress)
+        && !wire::has_stamps(content)
+        && !webhook::has_webhook_address(author)
+        && let stamps = stamps::implied(room, author, content, Some(logged))
+        && !stamps.is_empty()
+    {
+        fold_logged(room, logged, message, &content.concat(&Content::from_iter(stamps)));
+    }
+}
+
+fn fold_logged(room: &mut Room, logged: &DecodedRow, message: &Message, content: &Content) {
+    let Some(author) = logged.row.jid.as_ref().filter(|author| !is_guest_of_any_site(author)) else { return };
+    let must_wait = overtaking::must_wait(room, logged);
+    let Parts { view, features, .. } = room.split();
+    let alerts = &mut features.alerts;
+    let mut entries = wire::parse_logged(view, logged, message, author, content);
+    // The other sites have forgotten an alert of this age, so its end may never have been logged.
+    if must_wait && view.info.site().expiry_time(view.now.wall).since(logged.written_at()) > Set::MAX_AGE {
+        entries.retain(|entry| !matches!(entry, Entry::Fired(_)));
+    }
+    let touched = alerts.fold(&entries, arrival(view));
+    if let Some(scope) = wire::scope(content).filter(|scope| alerts.set.clamp(*scope).is_some()) {
+        alerts.messages.add(scope, view.info, logged, message, content);
+    }
+    if must_wait {
+        alerts.holds.add(logged.row.ingress.as_ref(), touched, view.now.mono);
+    } else {
+        alerts.start_pages(touched, view);
+    }
+}
+
+/// Pages for a webhook's message that awaits the primary room, which may be unreachable.
+pub(super) fn on_forward(room: &mut Room, content: &Content, author: &Jid, nick: &str) {
+    let Parts { view, features, .. } = room.split();
+    let touched = features.alerts.fold(&wire::parse_alerts(view.info, author, nick, content), arrival(view));
+    features.alerts.start_pages(touched, view);
+}
+
+/// The people whom a webhook addresses in `text`. With `@all`, its alert is for the whole room.
+fn addressees(view: RoomView<'_>, author: &Jid, text: &str) -> Vec<Person> {
+    let content = Content::from_iter([El::new("body").text(text)]);
+    let source = mention::Source { author: Some(author), peer: None, decided: &[] };
+    let mentions = mention::decide(view, source, &content, LogKind::Message).unwrap_or_default();
+    if mention::find_all(view, author, &content, &mentions).is_some() {
+        return Vec::new();
+    }
+    let people: BTreeSet<_> = mention::addressed(&content, &mentions).into_iter().map(|user| person(view.info, user)).collect();
+    people.into_iter().take(wire::MAX_NAMED).collect()
+}
+
+/// Applies a notification of one of the room's webhooks. Returns false if a bound has kept any of it out.
+pub(super) fn accept(room: &mut Room, post: &Post, notification: &Notification, (author, nick): (&Jid, &str)) -> bool {
+    let Parts { view, features, .. } = room.split();
+    let alerts = &mut features.alerts;
+    let source = Source { name: post.webhook.clone(), author: person(view.info, &author.to_bare()), nick: nick.to_owned() };
+    let posted = Posted { source: &source, id: &post.id, text: Some(&post.text), notification };
+    let names = |author: &BareJid, text: &str| addressees(view, author, text);
+    let is_whole = alerts.intake.accept(&mut alerts.set, posted, (view.now, arrival(view)), &names);
+    alerts.stop_pages();
+    is_whole
+}
+
+/// What the room's webhooks should log now.
+pub(super) fn take_due_batches(room: &mut Room) -> Vec<Batch> {
+    if room.features.alerts.intake.is_empty() || webhook::refuses_messages(room) {
+        return Vec::new();
+    }
+    let Parts { view, features, outbox, .. } = room.split();
+    let alerts = &mut features.alerts;
+    let names = |author: &BareJid, text: &str| addressees(view, author, text);
+    if !alerts.intake.accept_doubts(&mut alerts.set, (view.now, arrival(view)), &names) {
+        outbox.push(Effect::LimitExceeded("openAlerts"));
+    }
+    alerts.intake.take_due(view.now.mono)
+}
+
+/// Erases a user's address and nick.
+pub(super) fn erase(room: &mut Room, user: &BareJid) {
+    room.features.alerts.set.erase(&person(&room.info, user));
+}
+
+/// Completes the changes of an input, and stores them.
+pub(crate) fn settle(room: &mut Room) {
+    let removed = room.log.take_removed();
+    let mut holds = std::mem::take(&mut room.features.alerts.holds);
+    let released = holds.release(room.outbox.now().mono, |peer| overtaking::is_catching_up(room, peer));
+    let Parts { view, features, outbox, .. } = room.split();
+    let alerts = &mut features.alerts;
+    alerts.holds = holds;
+    for scope in removed.into_iter().filter_map(|seq| alerts.messages.remove(seq)).collect::<Vec<_>>() {
+        let reported: Vec<_> = alerts.set.members(scope).filter(|(_, joined)| *joined == scope.until).collect();
+        for (id, _) in reported {
+            alerts.set.forget(id);
+        }
+    }
+    let is_pruning = alerts.next_pruning <= view.now.mono || alerts.set.is_oversized() || alerts.messages.is_oversized();
+    if is_pruning {
+        alerts.next_pruning = view.now.mono + PRUNING_INTERVAL;
+        alerts.set.prune(view.info.site().expiry_time(view.now.wall), view.info.config().retention.max_age);
+        alerts.messages.prune(&alerts.set);
+    }
+    if alerts.set.take_overflow() {
+        outbox.push(Effect::LimitExceeded("openAlerts"));
+    }
+    alerts.stop_pages();
+    alerts.start_pages(released, view);
+    alerts.save(is_pruning, outbox);
+}
+
+/// Whether the room must run while nobody is in it, because it pages or reports alerts.
+pub(crate) fn keeps_loaded(room: &Room) -> bool {
+    let Alerts { set, intake, .. } = &room.features.alerts;
+    !intake.is_empty() || set.has_webhook_alerts() || room.info.site().has_push && set.counts().paging > 0
+}
+
+pub(crate) fn deadline(room: &Room) -> Option<Duration> {
+    if !keeps_loaded(room) {
+        return None;
+    }
+    let alerts = &room.features.alerts;
+    let intake = alerts.intake.deadline().filter(|_| !webhook::refuses_messages(room));
+    intake.into_iter().chain(alerts.holds.deadline()).chain([alerts.next_pruning]).min()
 }

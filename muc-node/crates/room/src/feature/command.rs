@@ -8,7 +8,7 @@ use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Ban, Role};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
-use super::{archive, create, delivery, dismissal, erase, oversight, role, service, webhook};
+use super::{alert, archive, create, delivery, dismissal, erase, oversight, role, service, webhook};
 use crate::command::{Error, Impact, OccupantSummary, Response, RoomCommand};
 use crate::room::Room;
 use crate::state::{Nick, Occupant, RoomInfo, RoomView, entry_bytes};
@@ -17,6 +17,7 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
     let sessions_before = room.occupants.session_count();
     let response = match command {
         RoomCommand::Occupants => Response::Occupants(list_occupants(room.view())),
+        RoomCommand::Alerts { offset } => Response::Alerts(alert::list_for_administrator(room, *offset)),
         RoomCommand::Bans => Response::Bans(list_bans(room.view())),
         RoomCommand::Delivery(id) => delivery::inspect(room, id.as_deref())?,
         RoomCommand::Kick { user, reason } => Response::Done(kick_and_dismiss(room, user, reason.as_deref())?),

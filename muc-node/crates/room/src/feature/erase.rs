@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Affiliation, LogRow, Query, RoomId, Seq};
 use warren_xmpp::{El, MessageType, StanzaWriter};
 
-use super::{affiliation, command, retract};
+use super::{affiliation, alert, command, retract};
 use crate::command::{Error, Response};
 use crate::erasure::Erasure;
 use crate::payload::Payload;
@@ -127,6 +127,7 @@ fn remove_sessions(room: &mut Room, erasure: &mut Erasure) {
         erasure.note("was removed from the room");
     }
     room.features.invitations.forget(&user);
+    alert::erase(room, &user);
     room.federation().sharing().forget_invitations(&user);
     if room.federation.forget_unconfirmed_messages(&user) {
         erasure.note("has messages that wait for the primary room: repeat the command in a minute");
@@ -138,6 +139,7 @@ pub(crate) fn forget_remote_user(room: &mut Room, erasure: &mut Erasure) {
     let user = erasure.user().clone();
     room.features.invitations.forget(&user);
     room.federation().sharing().forget_invitations(&user);
+    alert::erase(room, &user);
     redact_config(room, erasure);
     if room.info.site().direct_domain.is_some() {
         room.features.erased_users.add(room.info.keys().occupant_id(&user, true), &mut room.outbox);

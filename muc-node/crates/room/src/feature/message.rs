@@ -8,9 +8,8 @@ use warren_model::fault::injected;
 use warren_model::{LogKind, Role, UnixMs};
 use warren_xmpp::{Condition, Content, ErrorType, Head, MessageType, Stanza, ns};
 
-use super::acknowledgement::needs_no_voice;
 use super::{
-    Feature, Incoming, create, is_reserved_element, is_transient_message, mention_all, outsiders, push, repeats,
+    Feature, Incoming, alert, create, is_reserved_element, is_transient_message, mention_all, outsiders, push, repeats,
     retract, subject, transient, urgent,
 };
 use crate::attachment;
@@ -50,7 +49,7 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
     let Some(occupant) = room.occupants.get(nick) else { return };
     if kind == LogKind::Message
         && occupant.role < Role::Participant
-        && !needs_no_voice(&room.federation, &incoming.from, &content)
+        && !alert::needs_no_voice(room, &incoming.from, &content)
     {
         return room.outbox.refuse(
             head,
@@ -78,6 +77,10 @@ pub(super) fn handle_groupchat(room: &mut Room, incoming: &Incoming<'_>, kind: L
     // A replica merges a repeat into its waiting original, whose urgency is already decided.
     let is_waiting = digest.is_some_and(|digest| room.federation.awaits_primary(digest));
     let content = if is_waiting { content } else { urgent::apply_policy(room, &incoming.from, role, content) };
+    let content = match alert::stamp(room, &incoming.from, content, kind) {
+        Ok(content) => content,
+        Err((type_, condition, text)) => return room.outbox.refuse(head, type_, condition, text),
+    };
     if kind == LogKind::Message && is_transient_message(&content) {
         return transient::broadcast(room, &nick, head, &content, None);
     }
@@ -153,7 +156,7 @@ pub(crate) fn publish(room: &mut Room, logged: &Arc<DecodedRow>, content: &Conte
         retract::apply_retraction(room, logged, content);
         let Parts { view, federation, features, outbox } = room.split();
         features.notifier.notify_absent_users(logged, content, view, federation, &features.pending_joins, outbox);
-        features.incidents.on_message(logged, content, view.info, outbox);
+        alert::on_publish(room, logged, content);
         push::on_message(room, logged, content);
     }
 }

@@ -72,8 +72,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::Jid;
-use warren_model::RecordRow;
 use warren_model::gcra::Gcra;
+use warren_model::{Now, RecordRow};
 use warren_xmpp::{ChildRef, Condition, Content, ErrorType, IqType, Kind, MessageType, Stanza, StanzaType, ns};
 
 use crate::attachment::UploadChecks;
@@ -94,12 +94,12 @@ pub use transient::is_transient_message;
 /// The state that features keep between stanzas. Each field is used by the module that defines its type.
 #[derive(Debug, Default)]
 pub(crate) struct FeatureState {
+    pub(crate) alerts: alert::Alerts,
     anonymity_scan: anonymity::Scan,
     archive: archive::Archive,
     dismissals: dismissal::Dismissals,
     erased_users: erased_users::ErasedUsers,
     grants: groups::Grants,
-    incidents: alert::Incidents,
     invitations: invite::Invitations,
     pub(crate) members: members::MemberList,
     mention_all_rates: urgent::UrgentRates,
@@ -126,12 +126,13 @@ impl FeatureState {
         records: &[RecordRow],
         messages: &[Arc<DecodedRow>],
         info: &RoomInfo,
+        now: Now,
     ) -> Self {
         Self {
             vcard: vcard.into(),
             dismissals: dismissal::Dismissals::restore(records),
             erased_users: erased_users::ErasedUsers::restore(records),
-            incidents: alert::Incidents::restore(records),
+            alerts: alert::Alerts::restore(records, now),
             repeats: repeats::Repeats::restore(records, messages, info),
             retractions: retract::Retractions::restore(records, messages, info),
             ..Self::default()
@@ -252,6 +253,7 @@ pub(crate) const ALL: &[Feature] = &[
     vcard::FEATURE,
     ping::FEATURE,
     sites::FEATURE,
+    alert::FEATURE,
     people::FEATURE,
     members::FEATURE,
     delivery::FEATURE,

@@ -4,10 +4,10 @@
 
 mod audience;
 mod backlog;
+mod pages;
 mod paging;
 mod render;
 mod tracked;
-mod urgent;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,19 +15,17 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::gcra::{Gcra, Keyed, Rate};
-use warren_model::notification::{Notification, PushRequest, Reason};
-use warren_model::{QueryResult, RecordRow};
+use warren_model::notification::{Notification, PageReport, PushRequest, Reason};
+use warren_model::{QueryResult, UnixMs};
 use warren_xmpp::Content;
 
 use self::audience::{Audience, Readers};
 use self::backlog::Backlog;
 use self::tracked::{Revision, Tracked};
-pub(super) use self::urgent::PAGING_PERIOD;
-use self::urgent::UrgentMessages;
+use self::pages::Pages;
 use super::notify::{USER_RATE, may_be_duplicate};
 use super::private::PrivateMessage;
 use super::urgent::{is_guest_of_any_site, is_page};
-use super::{acknowledgement, alert};
 use crate::io::{Effect, ReadId, Site};
 use crate::mention;
 use crate::room::{Parts, Room};
@@ -47,24 +45,12 @@ pub(crate) struct PushState {
     /// By author and recipient.
     private_limiters: Keyed<[BareJid; 2]>,
     backlog: Backlog,
-    urgent: UrgentMessages,
+    pages: Pages,
 }
 
 impl PushState {
-    pub(crate) fn deadline(&self, site: &Site) -> Option<Duration> {
-        if awaits_accounts(site) {
-            return None;
-        }
-        self.urgent.deadline().into_iter().chain(self.backlog.deadline()).min()
-    }
-
     pub(crate) fn is_idle(&self) -> bool {
-        self.urgent.is_empty() && self.backlog.is_empty()
-    }
-
-    /// Whether a node must load the room after a restart.
-    pub(crate) fn has_urgent_messages(&self) -> bool {
-        !self.urgent.is_empty()
+        self.backlog.is_empty()
     }
 
     /// Counts a message for `audience`, unless it would exceed a limit. Large audiences cannot use up the allowance of
@@ -89,42 +75,43 @@ fn awaits_accounts(site: &Site) -> bool {
     site.has_push && site.blocklists.is_none()
 }
 
-/// Continues the urgent notifications of a room that was just loaded.
-pub(crate) fn resume(room: &mut Room, records: &[RecordRow]) {
-    room.features.push.urgent = UrgentMessages::restore(records, room.info.site(), &mut room.outbox);
+pub(crate) fn deadline(room: &Room) -> Option<Duration> {
+    let site = room.info.site();
+    if !site.has_push || awaits_accounts(site) {
+        return None;
+    }
+    let state = &room.features.push;
+    state.pages.deadline(&room.features.alerts).into_iter().chain(state.backlog.deadline()).min()
 }
 
-/// Handles a message that has been logged and broadcast.
+/// Continues the pages of a room that was just loaded.
+pub(crate) fn resume(room: &mut Room) {
+    room.features.push.pages = Pages::resume(&room.features.alerts);
+}
+
+pub(crate) fn on_report(room: &mut Room, report: &PageReport) {
+    room.features.push.pages.on_report(report, room.outbox.now().mono);
+}
+
+/// Handles a message that has been logged and broadcast. Pages follow from the alerts instead.
 pub(super) fn on_message(room: &mut Room, logged: &DecodedRow, content: &Content) {
     if !room.info.site().has_push {
         return;
     }
     let Parts { view, federation, features, outbox } = room.split();
     let state = &mut features.push;
-    if !state.is_idle() {
-        for resolution in Revision::resolutions(view.info, logged, content) {
-            state.urgent.revise(&resolution, outbox);
-        }
-        if let Some(revision) = Revision::of(view.info, logged, content) {
-            state.urgent.revise(&revision, outbox);
-            state.backlog.revise(&revision);
-        } else if let Some((id, user)) = acknowledgement::target(content).zip(logged.row.jid.as_ref()) {
-            state.urgent.acknowledge(&id, &user.to_bare(), view.info, outbox);
-        }
+    if !state.is_idle()
+        && let Some(revision) = Revision::of(view.info, logged, content)
+    {
+        state.backlog.revise(&revision);
     }
     let readers = Readers::new(view, federation);
-    let is_urgent = is_page(logged, content);
     let audiences = readers.audiences_of(logged, content);
-    if (audiences.is_empty() && !is_urgent) || may_be_duplicate(logged, view.now) {
+    if audiences.is_empty() || is_page(logged, content) || may_be_duplicate(logged, view.now) {
         return;
     }
     let Some(notification) = render::logged_message(view, logged) else { return };
     let is_late = view.now.wall.since(logged.written_at()) > MAX_LIVE_AGE;
-    if is_urgent && let Some(author) = &logged.row.jid {
-        let author = urgent::digest(view.info, &author.to_bare());
-        state.urgent.add(Tracked::new(view.info, logged, content), author, alert::is_firing(content), is_late, outbox);
-        return send_due(room);
-    }
     let must_wait = is_late || awaits_accounts(view.info.site());
     let (live, deferred): (Vec<_>, Vec<_>) =
         audiences.into_iter().partition(|audience| !must_wait && state.admit(audience, view));
@@ -140,7 +127,7 @@ pub(super) fn on_message(room: &mut Room, logged: &DecodedRow, content: &Content
         }
     }
     state.room_limiter.charge(recipients.len(), room_rate(view), view.now.mono);
-    request(view, [notification], recipients.into_iter().collect(), outbox);
+    request(view, notification, None, recipients.into_iter().collect(), outbox);
 }
 
 /// Handles a private message that was delivered to a local occupant.
@@ -164,41 +151,41 @@ pub(super) fn on_private_message(room: &mut Room, message: PrivateMessage<'_>) {
             && state.admit(&Audience::User(user.clone()), view)
         {
             state.private_limiters.update(&chat, now, |limiter| limiter.charge(1, PRIVATE_RATE, now));
-            request(view, [notification], vec![(user, Reason::Personal)], outbox);
+            request(view, notification, None, vec![(user, Reason::Personal)], outbox);
         }
     }
 }
 
-/// Requests the urgent and the combined notifications that are due.
+/// Requests the pages and the combined notifications that are due.
 pub(crate) fn send_due(room: &mut Room) {
-    if room.features.push.is_idle() || room.lifecycle.is_closed() || awaits_accounts(room.info.site()) {
-        return;
+    if deadline(room).is_some_and(|due| due <= room.outbox.now().mono) {
+        let Parts { view, federation, features, outbox } = room.split();
+        let readers = Readers::new(view, federation);
+        features.push.pages.send_due(&mut features.alerts, readers, outbox);
+        features.push.backlog.send_due(readers, outbox);
     }
-    let Parts { view, federation, features, outbox } = room.split();
-    let readers = Readers::new(view, federation);
-    features.push.urgent.send_due(readers, outbox);
-    features.push.backlog.send_due(readers, outbox);
+    if let Some(delivered) = room.features.push.pages.take_progress() {
+        room.features.alerts.record_delivery(delivered, &mut room.outbox);
+    }
 }
 
 pub(crate) fn on_read(room: &mut Room, read: ReadId, result: &QueryResult) {
-    room.features.push.urgent.lookup.on_read(read, result);
+    room.features.push.pages.lookup.on_read(read, result);
     room.features.push.backlog.lookup.on_read(read, result);
-    send_due(room);
 }
 
-/// `notifications` describes the newest message, and then any [`PushRequest::earlier`] ones.
+/// `due` is set for a page.
 fn request(
     view: RoomView<'_>,
-    notifications: impl IntoIterator<Item = Notification>,
+    notification: Notification,
+    due: Option<UnixMs>,
     recipients: Vec<(BareJid, Reason)>,
     outbox: &mut Outbox,
 ) {
-    let mut notifications = notifications.into_iter().map(Arc::new);
-    let Some(notification) = notifications.next() else { return };
     if recipients.is_empty() {
         return;
     }
     let users = recipients.iter().map(|(user, _)| user);
     let present = users.filter(|user| view.occupants.local_clients_of(user).next().is_some()).cloned().collect();
-    outbox.push(Effect::Push(PushRequest { notification, earlier: notifications.collect(), recipients, present }));
+    outbox.push(Effect::Push(PushRequest { notification: Arc::new(notification), recipients, present, due }));
 }

@@ -17,7 +17,7 @@ use warren_model::{LogKind, LogRow, Query, QueryResult, RecordRow, Seq};
 use warren_xmpp::{Content, Head, MessageType, StanzaWriter, ns};
 
 use self::digests::Digests;
-use super::{sanitize_message, urgent};
+use super::{alert, sanitize_message, urgent};
 use crate::ids::MessageDigest;
 use crate::io::ReadId;
 use crate::payload::{Message, Payload};
@@ -108,13 +108,13 @@ impl Repeats {
 }
 
 /// The digest of a local user's sanitised message. A message without an `origin-id` or a unique `id` has none, because a
-/// user may well say the same thing twice. Headers do not count, because the room may add or remove the one for urgency.
+/// user may well say the same thing twice.
 pub(crate) fn digest(room: &Room, sender: &Jid, head: &Head, content: &Content) -> Option<MessageDigest> {
     if injected(room.hooks.faults().repeat_filter_off) {
         return None;
     }
     let id = if content.has("origin-id", ns::SID) { "" } else { unique_id(head.id.as_deref())? };
-    Some(keyed_digest(&room.info, sender, id, urgent::without_headers(content).bytes()))
+    Some(keyed_digest(&room.info, sender, id, own_part(content).bytes()))
 }
 
 /// What [`digest`] returned when the author sent this row's message, if the author is local.
@@ -125,12 +125,17 @@ fn digest_of_row(logged: &DecodedRow, info: &RoomInfo) -> Option<MessageDigest> 
     }
     let id = if contains(&message.content, b"<origin-id") { "" } else { unique_id(message.id.as_deref())? };
     let author = logged.row.jid.as_ref()?;
-    if logged.row.ingress.is_none() && !contains(&message.content, ns::SHIM.as_bytes()) {
+    if logged.row.ingress.is_none() && ![ns::SHIM, ns::WARREN_ALERTS].iter().any(|ns| contains(&message.content, ns.as_bytes())) {
         return Some(keyed_digest(info, author, id, &message.content));
     }
     // A message that has come back from the primary room may have gained delay elements on the way.
     let content = sanitize_message(&Content::parse(&message.content).ok()?);
-    Some(keyed_digest(info, author, id, urgent::without_headers(&content).bytes()))
+    Some(keyed_digest(info, author, id, own_part(&content).bytes()))
+}
+
+/// The part of a message that the room never changes.
+fn own_part(content: &Content) -> Content {
+    alert::without_stamps(&urgent::without_headers(content))
 }
 
 /// Clients omit the `origin-id` in a room that advertises `stable_id`, and rely on the `id` instead.

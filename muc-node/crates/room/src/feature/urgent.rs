@@ -22,7 +22,7 @@ use crate::state::DecodedRow;
 /// The first word of a message that requests urgency, if the room enables that. It stays in the text, because most
 /// clients do not show the header.
 const PREFIX: &str = "!urgent";
-/// The limit for one user or webhook in one room. Senders share no limit, so none can use up another's allowance.
+/// The limit for one user in one room. Senders share no limit, so none can use up another's allowance.
 pub(super) const MAX_URGENT_PER_MINUTE: u64 = 5;
 
 pub(super) const SENDERS_FIELD: &str = "{urn:warren:fmuc:0}urgent-senders";

@@ -6,7 +6,7 @@
 //! A FederatedRoom declares a webhook, or an administrator creates it. The room stores a created one, so it ends with the
 //! room and never posts to a later room at the same address.
 
-use jid::{BareJid, Jid, ResourcePart};
+use jid::{Jid, ResourcePart};
 use warren_model::conversation::is_conversation;
 use warren_model::{CreatedWebhook, LogKind, RecordRow, Row, Webhook};
 use warren_xmpp::{Content, El, Head, MessageType, Stanza};
@@ -15,11 +15,12 @@ use super::{alert, message, nick, urgent};
 use crate::command::{Error, Impact, Post, PostOutcome};
 use crate::confusables::{is_visible, skeletons};
 use crate::payload::Payload;
-use crate::room::{Parts, Room};
+use crate::room::Room;
 use crate::state::{Nick, Occupants, RoomInfo};
 
 /// The start of a webhook's localpart. No account's name contains `#`.
 const LOCALPART_PREFIX: &str = "webhook#";
+const RESOURCE: &str = "webhook";
 const MAX_CREATED_WEBHOOKS: usize = 32;
 /// These two limits are those of a declared webhook.
 const MAX_NAME_BYTES: usize = 63;
@@ -28,12 +29,15 @@ const MAX_NICK_CHARS: usize = 64;
 /// Whether `user` is a webhook of this site or of a peer. A user of another server can have such an address too, but
 /// must be an occupant to speak.
 pub(crate) fn is_webhook(occupants: &Occupants, user: &Jid) -> bool {
+    has_webhook_address(user) && occupants.of_account(&user.to_bare()).next().is_none()
+}
+
+pub(super) fn has_webhook_address(user: &Jid) -> bool {
     user.node().is_some_and(|localpart| localpart.as_str().starts_with(LOCALPART_PREFIX))
-        && occupants.of_account(&user.to_bare()).next().is_none()
 }
 
 /// The room's webhook that a local author's address names.
-pub(super) fn of_author<'a>(info: &'a RoomInfo, author: &Jid) -> Option<&'a Webhook> {
+fn of_author<'a>(info: &'a RoomInfo, author: &Jid) -> Option<&'a Webhook> {
     info.webhook(author.node()?.as_str().strip_prefix(LOCALPART_PREFIX)?)
 }
 
@@ -104,32 +108,56 @@ fn store(room: &mut Room) -> Impact {
     Impact::on_room(true, 0)
 }
 
-/// Logs and broadcasts a post. A replica forwards it to the primary room instead.
+/// Logs and broadcasts a post, or passes its alerts to the intake. A replica forwards messages to the primary room.
 pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
     let Some(webhook) = room.info.webhook(&post.webhook) else {
         return Err(Error::NotFound(format!("{} has no webhook {}", room.info.jid(), post.webhook)));
     };
     let nick = Nick::from(&*webhook.nick);
-    let author = Jid::new(&format!("{LOCALPART_PREFIX}{}@{}/webhook", post.webhook, post.domain))
+    let author = Jid::new(&format!("{LOCALPART_PREFIX}{}@{}/{RESOURCE}", post.webhook, post.domain))
         .map_err(|error| Error::Invalid(format!("the webhook has no valid address: {error}")))?;
-    let parts = split(post);
+    let parts = split(&post.id, &post.text);
     // All parts are committed together, and the last one stays in the history for longest.
-    if parts.last().is_some_and(|last| is_in_history(room, &author, &last.id)) {
+    if parts.last().is_some_and(|(id, _)| is_in_history(room, &author, id)) {
         return Ok(PostOutcome::Stored);
     }
-    if room.info.is_replica() && room.topology().refuses_new_messages() {
+    if refuses_messages(room) {
         return Ok(PostOutcome::PrimaryUnreachable);
     }
-    rename_lookalikes(room, &nick);
-
-    let outcomes: Vec<_> = parts.iter().map(|part| post_part(room, part, &author, &nick)).collect();
-    Ok(outcomes.into_iter().next().unwrap_or(PostOutcome::Stored))
+    if let Some(notification) = &post.notification {
+        if !alert::accept(room, post, notification, (&author, &nick)) {
+            return Ok(PostOutcome::AlertsFull);
+        }
+        return Ok(if room.info.is_replica() { PostOutcome::Forwarded } else { PostOutcome::Stored });
+    }
+    let first = if post.urgent { urgent::with_header(&alert::urgent_stamp(room, &author)) } else { Content::empty() };
+    send_text(room, parts, &first, (&author, &nick));
+    let is_stored = !room.info.is_replica() || is_in_history(room, &author, &post.id);
+    Ok(if is_stored { PostOutcome::Stored } else { PostOutcome::Forwarded })
 }
 
-/// Divides a post into messages, at line breaks where possible. Only the first has the post's id, urgency and alerts.
-fn split(post: &Post) -> Vec<Post> {
+pub(super) fn refuses_messages(room: &Room) -> bool {
+    room.info.is_replica() && room.topology().refuses_new_messages()
+}
+
+/// Logs the alerts that the intake releases. The text comes last, so that a joining client gets it as history.
+pub(crate) fn log_due_alerts(room: &mut Room) {
+    for batch in alert::take_due_batches(room) {
+        let Ok(author) = batch.source.author.jid.with_resource_str(RESOURCE).map(Jid::from) else { continue };
+        let nick = Nick::from(&*batch.source.nick);
+        let parts = split(&batch.id, batch.text.as_deref().unwrap_or_default());
+        let (shown, hidden) = alert::to_contents(&batch, parts.first().map(|(_, text)| text.len()));
+        for (count, content) in hidden.into_iter().enumerate() {
+            send(room, &format!("{}+{count}", batch.id), content, (&author, &nick));
+        }
+        send_text(room, parts, &if batch.pages { urgent::with_header(&shown) } else { shown }, (&author, &nick));
+    }
+}
+
+/// Divides a text into messages, at line breaks where possible, and gives each an id.
+fn split<'a>(id: &str, text: &'a str) -> Vec<(String, &'a str)> {
     let mut parts = Vec::new();
-    let mut rest = post.text.as_str();
+    let mut rest = text;
     while !rest.is_empty() {
         let (text, remainder) = match rest.char_indices().nth(Post::MAX_MESSAGE_CHARS) {
             Some((end, _)) => match rest[..end].rfind('\n').filter(|at| *at > end / 2) {
@@ -138,52 +166,31 @@ fn split(post: &Post) -> Vec<Post> {
             },
             None => (rest, ""),
         };
-        let is_first = parts.is_empty();
-        parts.push(Post {
-            webhook: post.webhook.clone(),
-            domain: post.domain.clone(),
-            id: if is_first { post.id.clone() } else { format!("{}-{}", post.id, parts.len() + 1) },
-            text: text.to_owned(),
-            urgent: is_first && post.urgent,
-            alerts: if is_first { post.alerts.clone() } else { Vec::new() },
-        });
+        parts.push((if parts.is_empty() { id.to_owned() } else { format!("{id}-{}", parts.len() + 1) }, text));
         rest = remainder;
     }
     parts
 }
 
-fn post_part(room: &mut Room, post: &Post, author: &Jid, nick: &Nick) -> PostOutcome {
-    let head = Head { id: Some(post.id.as_str().into()), ..Head::new(MessageType::Groupchat) };
-    let (content, is_downgraded) = compose(room, &author.to_bare(), post);
+/// Only the first part gets the elements in `first`.
+fn send_text(room: &mut Room, parts: Vec<(String, &str)>, first: &Content, (author, nick): (&Jid, &Nick)) {
+    for (count, (id, text)) in parts.into_iter().enumerate() {
+        let body = Content::from_iter([El::new("body").text(text)]);
+        rename_lookalikes(room, nick);
+        send(room, &id, if count == 0 { body.concat(first) } else { body }, (author, nick));
+    }
+}
+
+fn send(room: &mut Room, id: &str, content: Content, (author, nick): (&Jid, &Nick)) {
+    let head = Head { id: Some(id.into()), ..Head::new(MessageType::Groupchat) };
     if room.info.is_replica() {
+        alert::on_forward(room, &content, author, nick);
         room.federation().sequence().forward_to_primary(Stanza::new(head, content), author, nick, LogKind::Message);
-        if !is_in_history(room, author, &post.id) {
-            return if is_downgraded { PostOutcome::ForwardedNotUrgent } else { PostOutcome::Forwarded };
-        }
     } else {
         let known = message::Precomputed::default();
         let logged = message::log_local_message(room, (&head, &content), author, nick, LogKind::Message, known);
         message::publish(room, &logged, &content);
     }
-    if is_downgraded { PostOutcome::StoredNotUrgent } else { PostOutcome::Stored }
-}
-
-/// Updates the incidents. Returns the message, and whether the rate limit has kept it from being urgent.
-fn compose(room: &mut Room, author: &BareJid, post: &Post) -> (Content, bool) {
-    let Parts { view, features, outbox, .. } = room.split();
-    let resolved = features.incidents.resolve(author, post, outbox);
-    let due = features.incidents.due(author, post, view.now.wall);
-    let is_requested = post.urgent && (post.alerts.is_empty() || !due.is_empty());
-    let is_urgent = is_requested && features.urgent_rates.admit(author, view.now.mono);
-    let mut children = if is_urgent && !due.is_empty() {
-        features.incidents.open(author, &post.id, &due, view.info, outbox);
-        vec![El::new("body").text(&alert::keep_names_of(&due, post)), alert::firing_element()]
-    } else {
-        vec![El::new("body").text(&post.text)]
-    };
-    children.extend(resolved.iter().map(|id| alert::resolved_element(id)));
-    let content = Content::from_iter(children);
-    if is_urgent { (urgent::with_header(&content), false) } else { (content, is_requested) }
 }
 
 /// Whether the post is among the newest messages. A node repeats a post if the room's owner dies before it responds.

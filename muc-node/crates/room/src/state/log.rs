@@ -107,6 +107,8 @@ pub(crate) struct RoomLog {
     /// The messages and subjects that were appended or rewritten, while a reader follows those changes.
     journal: Option<Vec<Arc<DecodedRow>>>,
     rewrites: u64,
+    /// The messages that have lost their content since [`Self::take_removed`].
+    removed: Vec<Seq>,
     subject: Option<Arc<DecodedRow>>,
     activity: Activity,
 }
@@ -177,6 +179,11 @@ impl RoomLog {
     /// How often a row was overwritten since the room was loaded. A change outdates the running store reads.
     pub(crate) fn rewrites(&self) -> u64 {
         self.rewrites
+    }
+
+    /// The positions of the messages that were retracted, moderated or erased since the last call.
+    pub(crate) fn take_removed(&mut self) -> Vec<Seq> {
+        std::mem::take(&mut self.removed)
     }
 
     pub(crate) fn start_journal(&mut self) {
@@ -311,6 +318,9 @@ impl RoomLog {
     pub(crate) fn rewrite(&mut self, row: LogRow, outbox: &mut Outbox) {
         self.rewrites += 1;
         if let Some(logged) = DecodedRow::decode(row.clone()) {
+            if matches!(&logged.payload, Payload::Message(message) if message.retracted.is_some() || row.jid.is_none()) {
+                self.removed.push(row.seq);
+            }
             if let Some(journal) = &mut self.journal {
                 journal.push(logged.clone());
             }

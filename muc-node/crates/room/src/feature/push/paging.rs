@@ -1,84 +1,78 @@
-//! Decides whom one attempt for an urgent message pages (`docs/internals/design/0026-push.md`).
-
-use std::collections::BTreeSet;
+//! Decides whom one attempt for an alert pages (`docs/notifications.md`).
 
 use jid::BareJid;
+use warren_alerts::{Alert, Attempt, Kind, Person, Set};
+use warren_model::conversation::is_conversation;
+use warren_model::people::Lookup;
 
-use super::urgent::digest;
-use crate::mention;
-use crate::payload::{Mention, Payload};
-use crate::state::{DecodedRow, RoomInfo};
+use super::audience::{Readers, accepts_author};
 
 /// The attempt that follows the first by five minutes.
-const ESCALATING_ATTEMPT: u8 = 3;
+const ESCALATING_ATTEMPT: u64 = 3;
 
 /// What a reader gets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Alert {
+pub(super) enum Call {
     Ordinary,
     Page,
-    /// The message addresses the reader by `@name`.
+    /// The alert addresses the reader by `@name`.
     NamedPage,
 }
 
-/// One attempt for one message.
+/// One attempt for one alert.
 pub(super) struct Paging<'a> {
-    info: &'a RoomInfo,
-    mentions: &'a [Mention],
-    /// The [`digest`] of each person whom the message addresses.
-    named: Vec<u64>,
-    acknowledged: &'a BTreeSet<u64>,
-    is_first: bool,
+    pub attempt: Attempt,
+    pub alert: &'a Alert,
+    set: &'a Set,
+    readers: Readers<'a>,
+    is_unacknowledged: bool,
     pages_room: bool,
-    /// A later attempt pages the room, unless a named person acknowledges the message before.
-    pub may_escalate: bool,
 }
 
 impl<'a> Paging<'a> {
-    /// `attempt` starts at 1. `acknowledged` has the [`digest`] of each person on any site who has acknowledged.
-    pub(super) fn new(
-        info: &'a RoomInfo,
-        logged: &'a DecodedRow,
-        attempt: u8,
-        acknowledged: &'a BTreeSet<u64>,
-    ) -> Self {
-        let (mentions, mut named) = match &logged.payload {
-            Payload::Message(message) => (message.mentions.as_deref().unwrap_or_default(), mention::addressed(message)),
-            _ => (&[][..], Vec::new()),
+    pub(super) fn new(attempt: Attempt, set: &'a Set, readers: Readers<'a>) -> Option<Self> {
+        let alert = set.get(attempt.id)?;
+        let named = &alert.details.named;
+        let is_for_all = matches!(alert.details.kind, Kind::Message { is_for_all: true, .. });
+        let is_narrowed = !is_for_all && named.iter().any(|person| may_be_paged(&person.jid, readers));
+        let is_unacknowledged = set.acknowledgements(alert).next().is_none();
+        let is_unanswered = is_unacknowledged || named.iter().all(|person| set.acknowledgement(alert, person.id).is_none());
+        let pages_room = match attempt.number {
+            _ if !is_narrowed => is_unacknowledged,
+            // A bystander's earlier reaction does not prevent the escalation, because nobody had been asked to take over.
+            ESCALATING_ATTEMPT => is_unanswered,
+            number => number > ESCALATING_ATTEMPT && is_unacknowledged,
         };
-        named.retain(|user| logged.row.jid.as_ref().is_none_or(|author| author.to_bare() != **user));
-        let named: Vec<_> = named.into_iter().map(|user| digest(info, user)).collect();
-        let is_narrowed = !named.is_empty() && !mentions.iter().any(|mention| mention.all);
-        let is_unanswered = is_narrowed && !named.iter().any(|person| acknowledged.contains(person));
-        // A bystander's earlier reaction does not prevent the escalation, because nobody had been asked to take over.
-        let is_escalated =
-            is_unanswered && (attempt == ESCALATING_ATTEMPT || attempt > ESCALATING_ATTEMPT && acknowledged.is_empty());
-        Self {
-            info,
-            mentions,
-            named,
-            acknowledged,
-            is_first: attempt == 1,
-            pages_room: is_escalated || !is_narrowed && acknowledged.is_empty(),
-            may_escalate: is_unanswered && attempt < ESCALATING_ATTEMPT,
-        }
+        Some(Self { attempt, alert, set, readers, is_unacknowledged, pages_room })
     }
 
-    /// The users whom the message mentions in any way.
-    pub(super) fn mentioned(&self) -> impl Iterator<Item = &'a BareJid> {
-        self.mentions.iter().filter_map(|mention| mention.user.as_ref())
+    pub(super) fn is_message(&self) -> bool {
+        self.alert.details.kind != Kind::Alert
     }
 
-    pub(super) fn alert_for(&self, user: &BareJid) -> Option<Alert> {
-        let alert = if !self.named.is_empty() && self.named.contains(&digest(self.info, user)) {
-            Alert::NamedPage
+    pub(super) fn call_for(&self, user: &Person) -> Option<Call> {
+        let details = &self.alert.details;
+        let call = if details.named.iter().any(|named| named.id == user.id) {
+            Call::NamedPage
         } else if self.pages_room {
-            Alert::Page
-        } else if self.is_first {
-            Alert::Ordinary
+            Call::Page
+        } else if self.attempt.number == 1 {
+            Call::Ordinary
         } else {
             return None;
         };
-        (self.acknowledged.is_empty() || !self.acknowledged.contains(&digest(self.info, user))).then_some(alert)
+        let info = self.readers.view.info;
+        // A block does not reach into a shared room's pages.
+        let applies_blocks = call == Call::Ordinary || is_conversation(info.jid());
+        let is_excused = user.id == details.author.id
+            || !self.is_unacknowledged && self.set.acknowledgement(self.alert, user.id).is_some()
+            || applies_blocks && !accepts_author(info, &user.jid, &details.author.jid, &details.nick);
+        (!is_excused).then_some(call)
     }
+}
+
+/// False if this site knows that the account is disabled or gone, or may not read the room.
+fn may_be_paged(user: &BareJid, readers: Readers<'_>) -> bool {
+    let site = readers.view.info.site();
+    site.people.person(user) != Lookup::Missing && (!site.is_account(user) || readers.is_reached_by_mention(user))
 }

@@ -1,6 +1,7 @@
 //! Builds the content of a push notification.
 
 use jid::Jid;
+use warren_alerts::{Details, Kind, title};
 use warren_model::conversation::is_conversation;
 use warren_model::files::FileId;
 use warren_model::notification::{MAX_TEXT_CHARS, Notification};
@@ -31,6 +32,14 @@ pub(super) fn private_message(view: RoomView<'_>, message: PrivateMessage<'_>) -
     Some(Notification { is_private: true, ..notification })
 }
 
+/// An alert, or an urgent message whose text has been deleted.
+pub(super) fn alert(view: RoomView<'_>, details: &Details) -> Notification {
+    let is_alert = details.kind == Kind::Alert;
+    let text = title(&details.name, &details.summary);
+    let notification = unlogged(view, &details.author.jid, &details.nick, text, !is_alert && !view.info.is_non_anonymous());
+    Notification { is_alert, ..notification }
+}
+
 fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String, is_anonymous: bool) -> Notification {
     let info = view.info;
     let is_private = is_conversation(info.jid());
@@ -56,6 +65,7 @@ fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String, is_anony
         text,
         is_private,
         is_urgent: false,
+        is_alert: false,
         names_recipient: false,
         attempt: 1,
         count: 1,

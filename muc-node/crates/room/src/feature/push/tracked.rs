@@ -3,13 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use warren_model::notification::Notification;
 use warren_model::{Query, QueryResult, Seq};
 use warren_xmpp::Content;
 
 use super::render;
-use crate::feature::{alert, retract};
+use crate::feature::retract;
 use crate::io::ReadId;
 use crate::mention;
 use crate::payload::Payload;
@@ -17,10 +16,10 @@ use crate::reader::Reader;
 use crate::state::{DecodedRow, Outbox, RoomInfo, RoomView};
 
 /// A reference to a message. It has no text and no address, so retraction and erasure need not change it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(super) struct Tracked {
     /// The stanza id of the first version.
-    pub id: Box<str>,
+    id: Box<str>,
     /// The position of the newest version.
     pub seq: Seq,
     /// The [`names_of`] the first and of the newest version.
@@ -36,7 +35,7 @@ impl Tracked {
 
     pub(super) fn is_target_of(&self, revision: &Revision) -> bool {
         match revision {
-            Revision::Correction { target, .. } | Revision::Retraction { target } | Revision::Resolution { target } => {
+            Revision::Correction { target, .. } | Revision::Retraction { target } => {
                 self.names.iter().any(|names| names.contains(target))
             }
             Revision::Moderation { id } => *id == self.id,
@@ -74,16 +73,10 @@ fn name(info: &RoomInfo, logged: &DecodedRow, id: &str) -> Option<u64> {
 pub(super) enum Revision {
     Correction { target: u64, seq: Seq, names: Vec<u64> },
     Retraction { target: u64 },
-    Resolution { target: u64 },
     Moderation { id: Box<str> },
 }
 
 impl Revision {
-    /// One revision for each of its author's messages that `content` resolves.
-    pub(super) fn resolutions(info: &RoomInfo, logged: &DecodedRow, content: &Content) -> impl Iterator<Item = Self> {
-        alert::resolved_ids(content).filter_map(move |id| Some(Self::Resolution { target: name(info, logged, &id)? }))
-    }
-
     pub(super) fn of(info: &RoomInfo, logged: &DecodedRow, content: &Content) -> Option<Self> {
         Some(match retract::target(content) {
             Some(id) if logged.row.nick.is_empty() => Self::Moderation { id },

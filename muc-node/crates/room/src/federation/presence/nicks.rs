@@ -91,7 +91,7 @@ fn alias(remote_nick: &str, domain: &str, n: u64) -> Nick {
 }
 
 /// The original nickname, if `nick` is a peer's [`alias`] for an occupant from the site `domain`.
-pub(in crate::federation) fn without_alias<'a>(nick: &'a str, domain: &str) -> Option<&'a str> {
+pub(crate) fn without_alias<'a>(nick: &'a str, domain: &str) -> Option<&'a str> {
     let (original, number) = nick.rsplit_once(&format!(" ({domain})"))?;
     let is_alias = number.is_empty() || number.strip_prefix(' ')?.parse::<u64>().is_ok();
     (is_alias && confusables::is_visible(original)).then_some(original)

@@ -1,0 +1,73 @@
+//! Applies the people's marks to the alerts in their scopes.
+
+use warren_model::UnixMs;
+
+use super::{Alert, Key, MarkKey, Set};
+use crate::{Id, Kind, Mark, MarkKind, Scope, State};
+
+impl Set {
+    pub(super) fn mark(&mut self, mark: &Mark, now: UnixMs) -> Vec<Id> {
+        let key = MarkKey::of(mark);
+        if self.marks.get(&key).is_some_and(|(known, _)| known >= mark) {
+            return Vec::new();
+        }
+        self.marks.insert(key, (mark.clone(), now));
+        self.changed.insert(Key::Mark(key));
+        self.members(mark.scope).map(|(id, _)| id).filter(|id| self.state(*id) != Some(State::Resolved)).collect()
+    }
+
+    /// The marks whose scope includes `scope`, of one person or of all.
+    fn marks_over(&self, scope: Scope, closes: bool, person: Option<Id>) -> impl Iterator<Item = &Mark> {
+        let first = MarkKey { id: scope.id, closes, person: person.unwrap_or(Id::MIN), until: scope.until };
+        let last = MarkKey { person: person.unwrap_or(Id::MAX), until: UnixMs(u64::MAX), ..first };
+        self.marks.range(first..=last).filter(move |(key, _)| key.until >= scope.until).map(|(_, (mark, _))| mark)
+    }
+
+    /// A mark that has closed the alert.
+    pub fn closer(&self, alert: &Alert) -> Option<&Mark> {
+        alert.scopes().find_map(|scope| self.marks_over(scope, true, None).next())
+    }
+
+    /// Whether a person has closed the alert with this id, which the set may have forgotten since.
+    pub(crate) fn is_closed(&self, id: Id) -> bool {
+        self.state(id) == Some(State::Closed) || self.marks_over(id.into(), true, None).next().is_some()
+    }
+
+    /// A person's acknowledgement, unless it is withdrawn. That of the alert's author does not count.
+    pub fn acknowledgement(&self, alert: &Alert, person: Id) -> Option<&Mark> {
+        let last = alert.scopes().flat_map(|scope| self.marks_over(scope, false, Some(person))).max()?;
+        (last.kind == MarkKind::Acknowledged && person != alert.details.author.id).then_some(last)
+    }
+
+    /// The [`Self::acknowledgement`] of each person who has one.
+    pub fn acknowledgements<'a>(&'a self, alert: &'a Alert) -> impl Iterator<Item = &'a Mark> {
+        let marks = alert.scopes().flat_map(|scope| self.marks_over(scope, false, None));
+        marks.filter(|mark| self.acknowledgement(alert, mark.person) == Some(mark))
+    }
+
+    pub(super) fn is_acknowledged(&self, alert: &Alert) -> bool {
+        let needs_each = matches!(alert.details.kind, Kind::Message { needs_each: true, .. });
+        self.acknowledgements(alert).next().is_some()
+            && (!needs_each || alert.details.named.iter().all(|named| self.acknowledgement(alert, named.id).is_some()))
+    }
+
+    /// Whether `scope` has an alert that has not ended, and that `person` has not acknowledged.
+    pub fn awaits(&self, scope: Scope, person: Id) -> bool {
+        self.members(scope).any(|(id, _)| {
+            self.state(id).is_some_and(|state| state <= State::Answered)
+                && self.get(id).is_some_and(|alert| alert.details.author.id != person && self.acknowledgement(alert, person).is_none())
+        })
+    }
+
+    /// Whether `person` has acknowledged exactly `scope` by a reaction.
+    pub fn has_reacted(&self, scope: Scope, person: Id) -> bool {
+        let key = MarkKey { id: scope.id, closes: false, person, until: scope.until };
+        self.marks.get(&key).is_some_and(|(mark, _)| mark.is_reaction && mark.kind == MarkKind::Acknowledged)
+    }
+
+    /// The version for a person's next mark.
+    pub fn next_mark_version(&self, person: Id, now: UnixMs) -> UnixMs {
+        let own = self.marks.iter().filter(|(key, _)| key.person == person);
+        own.map(|(_, (mark, _))| UnixMs(mark.version.0.saturating_add(1))).fold(now, UnixMs::max)
+    }
+}

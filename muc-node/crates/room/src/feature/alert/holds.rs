@@ -1,0 +1,64 @@
+//! Postpones the first page of an alert whose end may still be on its way from another site.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use jid::BareJid;
+use warren_alerts::Id;
+
+/// A catch-up that never ends must not keep an alert from paging.
+const MAX_HOLD: Duration = Duration::from_mins(10);
+/// Most loads are no restore, so the wait after one is shorter.
+const MAX_HOLD_AFTER_LOAD: Duration = Duration::from_secs(30);
+/// A catch-up can end by a timeout, which is no input of its own.
+const CHECK_INTERVAL: Duration = Duration::from_secs(2);
+
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Load,
+    /// The entries have come from this peer. `None` for the site's own ones, which a recovery returns.
+    CatchUp(Option<BareJid>),
+}
+
+#[derive(Debug)]
+struct Hold {
+    alerts: BTreeSet<Id>,
+    until: Duration,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Holds {
+    holds: BTreeMap<Cause, Hold>,
+    checked_at: Duration,
+}
+
+impl Holds {
+    /// `alerts` need a page, and have had none.
+    pub fn after_load(alerts: BTreeSet<Id>, now: Duration) -> Self {
+        Self { holds: BTreeMap::from([(Cause::Load, Hold { alerts, until: now + MAX_HOLD_AFTER_LOAD })]), checked_at: now }
+    }
+
+    pub fn is_after_load(&self) -> bool {
+        self.holds.contains_key(&Cause::Load)
+    }
+
+    pub fn add(&mut self, peer: Option<&BareJid>, alerts: Vec<Id>, now: Duration) {
+        if !alerts.is_empty() {
+            let hold = || Hold { alerts: BTreeSet::new(), until: now + MAX_HOLD };
+            self.holds.entry(Cause::CatchUp(peer.cloned())).or_insert_with(hold).alerts.extend(alerts);
+        }
+    }
+
+    /// Returns the alerts that need wait no longer.
+    pub fn release(&mut self, now: Duration, is_catching_up: impl Fn(Option<&BareJid>) -> bool) -> Vec<Id> {
+        self.checked_at = now;
+        let is_over = |cause: &Cause, hold: &mut Hold| {
+            hold.until <= now || !is_catching_up(if let Cause::CatchUp(peer) = cause { peer.as_ref() } else { None })
+        };
+        self.holds.extract_if(.., is_over).flat_map(|(_, hold)| hold.alerts).collect()
+    }
+
+    pub fn deadline(&self) -> Option<Duration> {
+        (!self.holds.is_empty()).then_some(self.checked_at + CHECK_INTERVAL)
+    }
+}
