@@ -1,7 +1,7 @@
 //! What a log entry says about alerts.
 //!
 //! A *version* orders the entries of one author. It is the time on the author's site, raised above the author's
-//! previous version.
+//! previous version. A webhook's is also raised to its sender's times, because a rebuilt site may have a wrong clock.
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
@@ -63,7 +63,7 @@ pub enum Kind {
 /// The description of an alert. The one with the highest version counts.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Details {
-    /// The version of the entry, and thus when the alert was last heard of.
+    /// The version of the entry.
     pub version: UnixMs,
     /// Where the alert comes from.
     pub kind: Kind,
@@ -96,6 +96,9 @@ pub struct Firing {
     pub pages: bool,
     /// The description.
     pub details: Details,
+    /// The `@name`s of a webhook's alert. Each room looks them up for [`Details::named`] when it logs the entry.
+    #[serde(default)]
+    pub names: Vec<String>,
 }
 
 /// See [`Entry::Ended`].

@@ -26,8 +26,8 @@ const MAX_QUEUED_ENTRIES: usize = 40_000;
 /// How long after an alert's end a report that it is firing may be a late copy from a replica of the sender.
 const DOUBT_PERIOD: Duration = Duration::from_mins(1);
 
-/// Finds the people whom a webhook addresses in a [`Report::addressing`].
-pub type Names<'a> = &'a dyn Fn(&BareJid, &str) -> Vec<Person>;
+/// Finds the `@name`s in a webhook's [`Report::addressing`].
+pub type Names<'a> = &'a dyn Fn(&BareJid, &str) -> Vec<String>;
 
 /// A webhook of this site.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -163,7 +163,9 @@ impl Intake {
         for fact in facts {
             match fact {
                 IntakeFact::Queued(serial, queued) => intake.enqueue(serial, queued),
-                IntakeFact::Doubt(id, doubt) => drop(intake.doubts.insert(id, Doubt { due: now.mono + DOUBT_PERIOD, ..doubt })),
+                IntakeFact::Doubt(id, doubt) => {
+                    drop(intake.doubts.insert(id, Doubt { due: now.mono + DOUBT_PERIOD, ..doubt }))
+                }
             }
         }
         intake
@@ -199,12 +201,19 @@ impl Intake {
         let listed: BTreeSet<_> = notification.alerts.iter().map(|report| report.key).collect();
         let is_settled = |id: &Id, doubt: &mut Doubt| {
             let is_unlisted = notification.is_complete && doubt.group == notification.group;
-            doubt.source.name == source.name && !doubted.contains(id) && (is_unlisted || listed.contains(&doubt.report.key))
+            doubt.source.name == source.name
+                && !doubted.contains(id)
+                && (is_unlisted || listed.contains(&doubt.report.key))
         };
         self.changed.extend(self.doubts.extract_if(.., is_settled).map(|(id, _)| IntakeKey::Doubt(id)));
         for report in outcome.doubted {
             let series = Series::id_of(source_id, report.key);
-            let doubt = || Doubt { source: source.clone(), group: notification.group, report: report.clone(), due: now.mono + DOUBT_PERIOD };
+            let doubt = || Doubt {
+                source: source.clone(),
+                group: notification.group,
+                report: report.clone(),
+                due: now.mono + DOUBT_PERIOD,
+            };
             self.doubts.entry(series).or_insert_with(doubt);
             self.changed.insert(IntakeKey::Doubt(series));
         }
@@ -250,7 +259,8 @@ impl Intake {
                 lane.entries = 0;
                 lane.serials.sort_unstable();
                 self.changed.extend(lane.serials.iter().copied().map(IntakeKey::Queued));
-                batches.extend(combine(lane.serials.drain(..).filter_map(|serial| self.queue.remove(&serial)).collect()));
+                batches
+                    .extend(combine(lane.serials.drain(..).filter_map(|serial| self.queue.remove(&serial)).collect()));
             }
         }
         batches

@@ -44,7 +44,8 @@ impl Slot {
     fn due(self, earlier: u64) -> UnixMs {
         let [.., period] = PAGE_MINUTES;
         let early = usize::try_from(earlier).ok().and_then(|at| PAGE_MINUTES.get(at).copied());
-        self.since.plus(Duration::from_mins(early.unwrap_or_else(|| (earlier + 2 - PAGE_MINUTES.len() as u64) * period)))
+        self.since
+            .plus(Duration::from_mins(early.unwrap_or_else(|| (earlier + 2 - PAGE_MINUTES.len() as u64) * period)))
     }
 
     fn next(self) -> UnixMs {

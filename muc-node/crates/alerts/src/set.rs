@@ -14,7 +14,7 @@ use warren_model::UnixMs;
 
 use self::bounds::{Class, Loads};
 pub use self::facts::{Alert, Arrival, Fact, Key, MarkKey, Origin, Series, SeriesState};
-use crate::{Counts, End, Entry, Firing, Id, Kind, Mark, Scope, State};
+use crate::{Counts, Details, End, Entry, Firing, Id, Kind, Mark, Scope, State};
 
 /// An alert that entries in more groups or messages have reported belongs only to this many of them.
 const MAX_SCOPES: usize = 64;
@@ -76,7 +76,14 @@ impl Set {
             Entry::Fired(firing) => self.fire(firing, arrival),
             Entry::Ended(End { source, key, version, at, .. }) => {
                 let state = SeriesState::Ended { at: *at };
-                self.advance(Series { source: *source, key: *key, version: *version, state, listed_under: None, seen: arrival.at })
+                self.advance(Series {
+                    source: *source,
+                    key: *key,
+                    version: *version,
+                    state,
+                    listed_under: None,
+                    seen: arrival.at,
+                })
             }
             Entry::Marked(mark) => self.mark(mark, arrival.at),
         };
@@ -87,9 +94,14 @@ impl Set {
     }
 
     fn fire(&mut self, firing: &Firing, arrival: Arrival) -> Vec<Id> {
-        let Firing { id, key, group, message, pages, ref details } = *firing;
+        let Firing { id, key, group, message, pages, ref details, .. } = *firing;
         let source = details.author.source();
         let series = Series::id_of(source, key);
+        // Only its author may change an urgent message.
+        let owner = |details: &Details| (details.kind != Kind::Alert).then_some(details.author.id);
+        if self.alerts.get(&id).is_some_and(|known| owner(&known.details) != owner(details)) {
+            return Vec::new();
+        }
         let is_late = self.series.get(&series).is_some_and(|known| known.version > details.version);
         if !is_late && !self.alerts.contains_key(&id) && !self.make_space(Class::of(details.kind, pages)) {
             return Vec::new();
@@ -105,7 +117,8 @@ impl Set {
             alert.details = details.clone();
         }
         alert.pages |= pages;
-        alert.arrival = Arrival { at: alert.arrival.at.max(arrival.at), position: alert.arrival.position.min(arrival.position) };
+        alert.arrival =
+            Arrival { at: alert.arrival.at.max(arrival.at), position: alert.arrival.position.min(arrival.position) };
         alert.origins.insert(series, Origin { source, key, domain: details.author.jid.domain().to_string() });
         let webhook = (details.kind == Kind::Alert).then_some(source);
         let joined = group.into_iter().chain(webhook).map(|scope| (scope, details.version));
@@ -114,7 +127,8 @@ impl Set {
             *first = version.min(*first);
         }
         while alert.scopes.len() > MAX_SCOPES
-            && let Some((_, newest)) = alert.scopes.iter().filter(|(scope, _)| **scope != id).map(|(scope, first)| (*first, *scope)).max()
+            && let Some((_, newest)) =
+                alert.scopes.iter().filter(|(scope, _)| **scope != id).map(|(scope, first)| (*first, *scope)).max()
         {
             alert.scopes.remove(&newest);
         }
@@ -122,7 +136,14 @@ impl Set {
             self.replace_alert(id, Some(alert));
         }
         let state = SeriesState::Firing { alert: id, group };
-        let mut touched = self.advance(Series { source, key, version: details.version, state, listed_under: group, seen: arrival.at });
+        let mut touched = self.advance(Series {
+            source,
+            key,
+            version: details.version,
+            state,
+            listed_under: group,
+            seen: arrival.at,
+        });
         touched.push(id);
         touched
     }
@@ -239,12 +260,15 @@ impl Set {
             let origins = self.alerts.get(id).into_iter().flat_map(|alert| alert.origins.keys());
             origins.filter_map(|series| self.series.get(series)).all(|series| match series.alert() {
                 Some(firing) if firing == *id => false,
-                Some(later) => self.alerts.get(&later).and_then(|it| it.scopes.get(&scope.id)).is_some_and(|at| *at <= scope.until),
+                Some(later) => {
+                    self.alerts.get(&later).and_then(|it| it.scopes.get(&scope.id)).is_some_and(|at| *at <= scope.until)
+                }
                 None => series.version < scope.until,
             })
         };
         let ids = self.members(scope).map(|(id, _)| id).filter(|id| scope.until == UnixMs(0) || !had_ended(id));
-        let mut places: Vec<_> = ids.filter_map(|id| self.places.get(&id).map(|it| (it.state, Reverse(it.start), id))).collect();
+        let mut places: Vec<_> =
+            ids.filter_map(|id| self.places.get(&id).map(|it| (it.state, Reverse(it.start), id))).collect();
         places.sort_unstable();
         let mut counts = Counts::default();
         for (state, ..) in &places {
@@ -314,14 +338,18 @@ impl Set {
 
     /// Removes a person's urgent messages, and their name from everything else. Their marks still count.
     pub fn erase(&mut self, user: &crate::Person) {
-        let concerns = |alert: &Alert| alert.details.named.iter().chain([&alert.details.author]).any(|it| it.jid == user.jid);
-        let concerned: Vec<_> = self.alerts.iter().filter(|(_, alert)| concerns(alert)).map(|(id, alert)| (*id, alert.clone())).collect();
+        let concerns =
+            |alert: &Alert| alert.details.named.iter().chain([&alert.details.author]).any(|it| it.jid == user.jid);
+        let concerned: Vec<_> =
+            self.alerts.iter().filter(|(_, alert)| concerns(alert)).map(|(id, alert)| (*id, alert.clone())).collect();
         for (id, mut alert) in concerned {
             alert.details.named.retain(|named| named.jid != user.jid);
             self.replace_alert(id, (alert.details.author.jid != user.jid).then_some(alert));
             self.refresh(id);
         }
-        for (key, (mark, _)) in self.marks.iter_mut().filter(|(key, (mark, _))| key.person == user.id && !mark.nick.is_empty()) {
+        for (key, (mark, _)) in
+            self.marks.iter_mut().filter(|(key, (mark, _))| key.person == user.id && !mark.nick.is_empty())
+        {
             mark.nick.clear();
             self.changed.insert(Key::Mark(*key));
         }

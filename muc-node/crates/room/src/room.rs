@@ -20,8 +20,8 @@ use warren_xmpp::{Condition, ErrorType, Stanza};
 
 use crate::command::{self, Response, RoomCommand};
 use crate::feature::{
-    self, FeatureState, Incoming, activity, affiliation, alert, archive, blocking, change_notices, config, create, destroy,
-    grace, groups, pending_joins, retract, service_ban, service_settings,
+    self, FeatureState, Incoming, activity, affiliation, alert, archive, blocking, change_notices, config, create,
+    destroy, grace, groups, pending_joins, retract, service_ban, service_settings,
 };
 use crate::federation::{Federation, FederationState, PeerFeatures, Topology};
 use crate::ids::Keys;

@@ -14,6 +14,8 @@ use crate::{
 
 /// How often a notification that changes nothing is logged, so that all sites know when its alerts were last heard of.
 const RESTATEMENT_PERIOD: Duration = Duration::from_hours(1);
+/// A sender's time that is further ahead of the site's clock is taken for a mistake.
+const MAX_CLOCK_LAG: Duration = Duration::from_hours(30 * 24);
 
 #[derive(Default)]
 pub(super) struct Outcome<'a> {
@@ -51,8 +53,13 @@ impl<'a, 's> Comparison<'a, 's> {
     pub fn run(set: &'s mut Set, posted: Posted<'a>, arrival: Arrival, names: Names<'s>) -> Outcome<'a> {
         let notification = posted.notification;
         let source = posted.source.author.source();
+        let times = notification
+            .alerts
+            .iter()
+            .filter_map(|it| if it.status == Status::Resolved { it.end.max(it.start) } else { it.start });
+        let now = times.filter(|time| time.since(arrival.at) < MAX_CLOCK_LAG).fold(arrival.at, UnixMs::max);
         let mut this = Self {
-            version: set.next_version(source, arrival.at),
+            version: set.next_version(source, now),
             set,
             posted,
             names,
@@ -63,8 +70,11 @@ impl<'a, 's> Comparison<'a, 's> {
             outcome: Outcome { is_whole: true, ..Outcome::default() },
         };
         // The ends come first, because they make space.
-        let (resolved, firing): (Vec<_>, Vec<_>) =
-            notification.alerts.iter().map(|report| (report, this.key_of(report))).partition(|(it, _)| it.status == Status::Resolved);
+        let (resolved, firing): (Vec<_>, Vec<_>) = notification
+            .alerts
+            .iter()
+            .map(|report| (report, this.key_of(report)))
+            .partition(|(it, _)| it.status == Status::Resolved);
         for (report, key) in &resolved {
             this.resolve(report, *key);
         }
@@ -111,7 +121,8 @@ impl<'a, 's> Comparison<'a, 's> {
 
     fn resolve(&mut self, report: &Report, key: Id) {
         let series = self.set.series(self.source, key).copied();
-        let firing = series.and_then(|series| self.firing(&series)).map(|(_, alert)| (alert.details.start, alert.pages));
+        let firing =
+            series.and_then(|series| self.firing(&series)).map(|(_, alert)| (alert.details.start, alert.pages));
         let earliest = report.start.map(just_after);
         let at = match report.end {
             Some(end) => earliest.map_or(end, |earliest| end.max(earliest)),
@@ -131,9 +142,17 @@ impl<'a, 's> Comparison<'a, 's> {
     }
 
     fn end_unlisted(&mut self, listed: &BTreeSet<Id>) {
-        let unlisted: Vec<_> = self.set.listed_under(self.group).filter(|it| it.source == self.source && !listed.contains(&it.key)).copied().collect();
+        let unlisted: Vec<_> = self
+            .set
+            .listed_under(self.group)
+            .filter(|it| it.source == self.source && !listed.contains(&it.key))
+            .copied()
+            .collect();
         for series in &unlisted {
-            let Some((_, Alert { details, pages, .. })) = self.firing(series).map(|(id, alert)| (id, alert.clone())) else { continue };
+            let Some((_, Alert { details, pages, .. })) = self.firing(series).map(|(id, alert)| (id, alert.clone()))
+            else {
+                continue;
+            };
             self.outcome.summary.add(Status::Resolved, &details.name, &details.summary);
             self.end(series.key, just_after(details.start), pages);
         }
@@ -143,13 +162,15 @@ impl<'a, 's> Comparison<'a, 's> {
         let series = self.set.series(self.source, key).copied();
         let pages = report.status == Status::Paging;
         let open = series.and_then(|series| self.firing(&series)).filter(|(id, alert)| {
-            let is_same = report.start.map_or_else(|| report.summary == alert.details.summary, |start| start <= alert.details.start);
+            let is_same = report
+                .start
+                .map_or_else(|| report.summary == alert.details.summary, |start| start <= alert.details.start);
             is_same && self.set.state(*id).is_some_and(State::is_open)
         });
         let id = match (open, series) {
             (Some((id, alert)), Some(series)) if alert.pages || !pages => {
                 let is_in_group = alert.scopes.contains_key(&self.group);
-                let is_stale = self.version.since(series.version) >= RESTATEMENT_PERIOD;
+                let is_stale = self.arrival.at.since(series.seen) >= RESTATEMENT_PERIOD;
                 self.repeats.push(Repeat { report, key, id, is_in_group, is_stale });
                 return self.set.relist(self.source, key, self.group);
             }
@@ -161,11 +182,17 @@ impl<'a, 's> Comparison<'a, 's> {
                     return self.outcome.doubted.push(report);
                 }
                 // An alert that returns with its old start needs a new id, to which no earlier mark applies.
-                let is_unused = |id: &Id| ended.is_none() && self.fired_under(*id).is_none() && !self.set.is_closed(*id);
+                let last = series.and_then(|series| series.alert());
+                let may_have_fired = last
+                    .is_some_and(|id| self.set.get(id).is_none_or(|known| Some(known.details.start) >= report.start));
+                let is_unused = |id: &Id| {
+                    ended.is_none() && !may_have_fired && self.fired_under(*id).is_none() && !self.set.is_closed(*id)
+                };
                 self.shared_id(report).filter(is_unused).unwrap_or_else(|| self.source.child(key).child(self.version.0))
             }
         };
-        let replaces_open = series.and_then(|series| series.alert()).and_then(|id| self.set.state(id)).is_some_and(State::is_open);
+        let replaces_open =
+            series.and_then(|series| series.alert()).and_then(|id| self.set.state(id)).is_some_and(State::is_open);
         if !replaces_open && !self.set.has_space(self.source, pages) {
             self.outcome.is_whole = false;
             return;
@@ -180,7 +207,9 @@ impl<'a, 's> Comparison<'a, 's> {
         let repeats = std::mem::take(&mut self.repeats);
         let is_due = repeats.iter().any(|repeat| repeat.is_stale);
         let is_shown = !self.outcome.summary.is_empty();
-        for Repeat { report, key, id, .. } in repeats.into_iter().filter(|repeat| is_due || is_shown && !repeat.is_in_group) {
+        for Repeat { report, key, id, .. } in
+            repeats.into_iter().filter(|repeat| is_due || is_shown && !repeat.is_in_group)
+        {
             self.state_firing(report, key, id);
         }
     }
@@ -196,8 +225,10 @@ impl<'a, 's> Comparison<'a, 's> {
             start: self.set.get(id).map(|known| known.details.start).or(report.start).unwrap_or(self.arrival.at),
             name: report.name.clone(),
             summary: report.summary.clone(),
-            named: if pages && !report.addressing.is_empty() { (self.names)(&source.author.jid, &report.addressing) } else { Vec::new() },
+            named: Vec::new(),
         };
-        self.apply(Entry::Fired(Firing { id, key, group: Some(self.group), message: None, pages, details }));
+        let has_names = pages && !report.addressing.is_empty();
+        let names = if has_names { (self.names)(&source.author.jid, &report.addressing) } else { Vec::new() };
+        self.apply(Entry::Fired(Firing { id, key, group: Some(self.group), message: None, pages, details, names }));
     }
 }

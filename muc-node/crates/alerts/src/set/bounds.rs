@@ -91,8 +91,11 @@ impl Set {
             return true;
         }
         self.dropped += 1;
-        let Some((_, busiest)) = self.loads.sources(class).max().filter(|_| class == Class::Message) else { return false };
-        let is_theirs = |id: &Id| self.places.get(id).is_some_and(|place| place.class == class && place.source == busiest);
+        let Some((_, busiest)) = self.loads.sources(class).max().filter(|_| class == Class::Message) else {
+            return false;
+        };
+        let is_theirs =
+            |id: &Id| self.places.get(id).is_some_and(|place| place.class == class && place.source == busiest);
         if let Some(oldest) = self.open.iter().rev().map(|(.., id)| *id).find(is_theirs) {
             self.forget(oldest);
         }

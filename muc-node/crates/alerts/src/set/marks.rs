@@ -55,7 +55,9 @@ impl Set {
     pub fn awaits(&self, scope: Scope, person: Id) -> bool {
         self.members(scope).any(|(id, _)| {
             self.state(id).is_some_and(|state| state <= State::Answered)
-                && self.get(id).is_some_and(|alert| alert.details.author.id != person && self.acknowledgement(alert, person).is_none())
+                && self.get(id).is_some_and(|alert| {
+                    alert.details.author.id != person && self.acknowledgement(alert, person).is_none()
+                })
         })
     }
 

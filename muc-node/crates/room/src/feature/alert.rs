@@ -6,6 +6,7 @@
 mod holds;
 mod list;
 mod messages;
+mod names;
 pub(crate) mod overtaking;
 mod records;
 mod stamps;
@@ -18,20 +19,20 @@ use jid::{BareJid, Jid};
 use warren_alerts::{
     Arrival, Batch, Counts, Entry, Id, Intake, Notification, Person, Posted, Schedule, Set, Source, State,
 };
+use warren_model::fault::injected;
 use warren_model::{LogKind, Seq, UnixMs};
-use warren_xmpp::{Content, El, ns};
+use warren_xmpp::{Content, ns};
 
 use self::holds::Holds;
 pub(super) use self::list::{FEATURE, list_for_administrator};
 use self::messages::Messages;
 pub(super) use self::stamps::{needs_no_voice, stamp, urgent_stamp};
+pub(crate) use self::wire::{ends_pages, has_marks, is_from_webhook, paging_ids};
 pub(super) use self::wire::{is_firing, to_contents, without_stamps};
-pub(crate) use self::wire::{ends_pages, has_marks, is_from_webhook, paged_ids};
 use super::urgent::is_guest_of_any_site;
 use super::webhook;
 use crate::command::Post;
 use crate::io::Effect;
-use crate::mention;
 use crate::payload::{Message, Payload};
 use crate::render::contains;
 use crate::room::{Parts, Room};
@@ -61,12 +62,7 @@ impl Alerts {
         self.set.counts()
     }
 
-    /// False only if the set knows that none of these alerts needs a page.
-    pub(crate) fn may_page(&self, ids: &[Id]) -> bool {
-        ids.iter().any(|id| self.set.state(*id).is_none_or(|state| state == State::Paging))
-    }
-
-    pub(super) fn set(&self) -> &Set {
+    pub(crate) fn set(&self) -> &Set {
         &self.set
     }
 
@@ -106,19 +102,9 @@ impl Alerts {
         }
     }
 
-    fn stop_pages(&mut self) {
-        for id in self.set.take_silenced() {
-            if self.schedule.stop(id) {
-                self.rescheduled.insert(id);
-            }
-        }
-    }
-
     /// Returns the alerts that may need a page now.
     fn fold(&mut self, entries: &[Entry], arrival: Arrival) -> Vec<Id> {
-        let touched = entries.iter().flat_map(|entry| self.set.apply(entry, arrival)).collect();
-        self.stop_pages();
-        touched
+        entries.iter().flat_map(|entry| self.set.apply(entry, arrival)).collect()
     }
 }
 
@@ -137,6 +123,7 @@ fn arrival(view: RoomView<'_>) -> Arrival {
 pub(crate) fn on_append(room: &mut Room, logged: &DecodedRow) {
     if let (Payload::Message(message), LogKind::Message) = (&logged.payload, logged.row.kind)
         && message.retracted.is_none()
+        && !(message.recovered && injected(room.hooks.faults().recovered_alerts_ignored))
         && contains(&message.content, ns::WARREN_ALERTS.as_bytes())
         && let Ok(content) = Content::parse(&message.content)
     {
@@ -180,32 +167,19 @@ fn fold_logged(room: &mut Room, logged: &DecodedRow, message: &Message, content:
 /// Pages for a webhook's message that awaits the primary room, which may be unreachable.
 pub(super) fn on_forward(room: &mut Room, content: &Content, author: &Jid, nick: &str) {
     let Parts { view, features, .. } = room.split();
-    let touched = features.alerts.fold(&wire::parse_alerts(view.info, author, nick, content), arrival(view));
+    let touched = features.alerts.fold(&wire::parse_alerts(view, (author, nick, None), content), arrival(view));
     features.alerts.start_pages(touched, view);
-}
-
-/// The people whom a webhook addresses in `text`. With `@all`, its alert is for the whole room.
-fn addressees(view: RoomView<'_>, author: &Jid, text: &str) -> Vec<Person> {
-    let content = Content::from_iter([El::new("body").text(text)]);
-    let source = mention::Source { author: Some(author), peer: None, decided: &[] };
-    let mentions = mention::decide(view, source, &content, LogKind::Message).unwrap_or_default();
-    if mention::find_all(view, author, &content, &mentions).is_some() {
-        return Vec::new();
-    }
-    let people: BTreeSet<_> = mention::addressed(&content, &mentions).into_iter().map(|user| person(view.info, user)).collect();
-    people.into_iter().take(wire::MAX_NAMED).collect()
 }
 
 /// Applies a notification of one of the room's webhooks. Returns false if a bound has kept any of it out.
 pub(super) fn accept(room: &mut Room, post: &Post, notification: &Notification, (author, nick): (&Jid, &str)) -> bool {
     let Parts { view, features, .. } = room.split();
     let alerts = &mut features.alerts;
-    let source = Source { name: post.webhook.clone(), author: person(view.info, &author.to_bare()), nick: nick.to_owned() };
+    let source =
+        Source { name: post.webhook.clone(), author: person(view.info, &author.to_bare()), nick: nick.to_owned() };
     let posted = Posted { source: &source, id: &post.id, text: Some(&post.text), notification };
-    let names = |author: &BareJid, text: &str| addressees(view, author, text);
-    let is_whole = alerts.intake.accept(&mut alerts.set, posted, (view.now, arrival(view)), &names);
-    alerts.stop_pages();
-    is_whole
+    let names = |author: &BareJid, text: &str| names::in_text(view, author, text);
+    alerts.intake.accept(&mut alerts.set, posted, (view.now, arrival(view)), &names)
 }
 
 /// What the room's webhooks should log now.
@@ -215,7 +189,7 @@ pub(super) fn take_due_batches(room: &mut Room) -> Vec<Batch> {
     }
     let Parts { view, features, outbox, .. } = room.split();
     let alerts = &mut features.alerts;
-    let names = |author: &BareJid, text: &str| addressees(view, author, text);
+    let names = |author: &BareJid, text: &str| names::in_text(view, author, text);
     if !alerts.intake.accept_doubts(&mut alerts.set, (view.now, arrival(view)), &names) {
         outbox.push(Effect::LimitExceeded("openAlerts"));
     }
@@ -230,6 +204,7 @@ pub(super) fn erase(room: &mut Room, user: &BareJid) {
 /// Completes the changes of an input, and stores them.
 pub(crate) fn settle(room: &mut Room) {
     let removed = room.log.take_removed();
+    let never_stops = injected(room.hooks.faults().pages_never_stop);
     let mut holds = std::mem::take(&mut room.features.alerts.holds);
     let released = holds.release(room.outbox.now().mono, |peer| overtaking::is_catching_up(room, peer));
     let Parts { view, features, outbox, .. } = room.split();
@@ -241,7 +216,8 @@ pub(crate) fn settle(room: &mut Room) {
             alerts.set.forget(id);
         }
     }
-    let is_pruning = alerts.next_pruning <= view.now.mono || alerts.set.is_oversized() || alerts.messages.is_oversized();
+    let is_pruning =
+        alerts.next_pruning <= view.now.mono || alerts.set.is_oversized() || alerts.messages.is_oversized();
     if is_pruning {
         alerts.next_pruning = view.now.mono + PRUNING_INTERVAL;
         alerts.set.prune(view.info.site().expiry_time(view.now.wall), view.info.config().retention.max_age);
@@ -250,7 +226,12 @@ pub(crate) fn settle(room: &mut Room) {
     if alerts.set.take_overflow() {
         outbox.push(Effect::LimitExceeded("openAlerts"));
     }
-    alerts.stop_pages();
+    for id in alerts.set.take_silenced().into_iter().filter(|_| !never_stops) {
+        // A withdrawal in the same input may have followed.
+        if alerts.set.state(id) != Some(State::Paging) && alerts.schedule.stop(id) {
+            alerts.rescheduled.insert(id);
+        }
+    }
     alerts.start_pages(released, view);
     alerts.save(is_pruning, outbox);
 }

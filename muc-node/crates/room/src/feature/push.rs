@@ -14,6 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_model::fault::injected;
 use warren_model::gcra::{Gcra, Keyed, Rate};
 use warren_model::notification::{Notification, PageReport, PushRequest, Reason};
 use warren_model::{QueryResult, UnixMs};
@@ -21,8 +22,8 @@ use warren_xmpp::Content;
 
 use self::audience::{Audience, Readers};
 use self::backlog::Backlog;
-use self::tracked::{Revision, Tracked};
 use self::pages::Pages;
+use self::tracked::{Revision, Tracked};
 use super::notify::{USER_RATE, may_be_duplicate};
 use super::private::PrivateMessage;
 use super::urgent::{is_guest_of_any_site, is_page};
@@ -90,6 +91,9 @@ pub(crate) fn resume(room: &mut Room) {
 }
 
 pub(crate) fn on_report(room: &mut Room, report: &PageReport) {
+    if injected(room.hooks.faults().failed_pages_dropped) {
+        return room.features.push.pages.on_report(&PageReport { retry_after: None, ..report.clone() }, Duration::ZERO);
+    }
     room.features.push.pages.on_report(report, room.outbox.now().mono);
 }
 

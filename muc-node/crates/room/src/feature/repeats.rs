@@ -125,7 +125,9 @@ fn digest_of_row(logged: &DecodedRow, info: &RoomInfo) -> Option<MessageDigest> 
     }
     let id = if contains(&message.content, b"<origin-id") { "" } else { unique_id(message.id.as_deref())? };
     let author = logged.row.jid.as_ref()?;
-    if logged.row.ingress.is_none() && ![ns::SHIM, ns::WARREN_ALERTS].iter().any(|ns| contains(&message.content, ns.as_bytes())) {
+    if logged.row.ingress.is_none()
+        && ![ns::SHIM, ns::WARREN_ALERTS].iter().any(|ns| contains(&message.content, ns.as_bytes()))
+    {
         return Some(keyed_digest(info, author, id, &message.content));
     }
     // A message that has come back from the primary room may have gained delay elements on the way.

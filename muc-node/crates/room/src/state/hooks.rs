@@ -36,6 +36,12 @@ pub struct FaultInjection {
     pub removals_not_recovered: bool,
     /// Gives a recovered message a new id.
     pub recovered_ids_replaced: bool,
+    /// Leaves recovered messages out of the set of alerts.
+    pub recovered_alerts_ignored: bool,
+    /// Keeps paging for an alert that is acknowledged or has ended.
+    pub pages_never_stop: bool,
+    /// Takes a failed page for delivered.
+    pub failed_pages_dropped: bool,
     /// Keeps a room for all sites on the ship where it was created.
     pub room_not_moved: bool,
     /// Applies a remote owner's ban only to the copy.

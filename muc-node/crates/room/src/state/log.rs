@@ -318,7 +318,8 @@ impl RoomLog {
     pub(crate) fn rewrite(&mut self, row: LogRow, outbox: &mut Outbox) {
         self.rewrites += 1;
         if let Some(logged) = DecodedRow::decode(row.clone()) {
-            if matches!(&logged.payload, Payload::Message(message) if message.retracted.is_some() || row.jid.is_none()) {
+            if matches!(&logged.payload, Payload::Message(message) if message.retracted.is_some() || row.jid.is_none())
+            {
                 self.removed.push(row.seq);
             }
             if let Some(journal) = &mut self.journal {

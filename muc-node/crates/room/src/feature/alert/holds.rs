@@ -35,7 +35,10 @@ pub(super) struct Holds {
 impl Holds {
     /// `alerts` need a page, and have had none.
     pub fn after_load(alerts: BTreeSet<Id>, now: Duration) -> Self {
-        Self { holds: BTreeMap::from([(Cause::Load, Hold { alerts, until: now + MAX_HOLD_AFTER_LOAD })]), checked_at: now }
+        Self {
+            holds: BTreeMap::from([(Cause::Load, Hold { alerts, until: now + MAX_HOLD_AFTER_LOAD })]),
+            checked_at: now,
+        }
     }
 
     pub fn is_after_load(&self) -> bool {

@@ -89,7 +89,7 @@ fn row(room: &Room, id: Id, reader: Option<Id>) -> Option<Row> {
         summary: if is_message { recent_text(room, id).unwrap_or_default() } else { details.summary.clone() },
         author: details.nick.clone(),
         start: details.start,
-        heard: details.version,
+        heard: details.version.min(alert.arrival.at),
         message: alerts.message_id(id).map(Box::from),
         names_reader: details.named.iter().any(|named| Some(named.id) == reader),
         sites: if is_message { Vec::new() } else { sites.into_iter().cloned().collect() },

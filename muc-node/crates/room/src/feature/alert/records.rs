@@ -92,7 +92,8 @@ impl Alerts {
     }
 
     fn hold_retention(&mut self, outbox: &mut Outbox) {
-        let open = self.set.open().take_while(|(_, state)| *state < State::Quiet).filter_map(|(id, _)| self.set.get(id));
+        let open =
+            self.set.open().take_while(|(_, state)| *state < State::Quiet).filter_map(|(id, _)| self.set.get(id));
         let needed = open.filter(|alert| alert.pages).map(|alert| alert.arrival.position).min();
         if std::mem::replace(&mut self.oldest_needed, needed) != needed {
             let key = RecordRow::ALERTS_HELD.into();

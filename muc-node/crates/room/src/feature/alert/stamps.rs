@@ -55,7 +55,8 @@ pub(super) fn implied(room: &Room, author: &Jid, content: &Content, logged: Opti
         return stamps;
     }
     let person = || person(&room.info, &author.to_bare()).id;
-    let version = || logged.map_or_else(|| set.next_mark_version(person(), room.outbox.now().wall), |it| it.row.sent_at);
+    let version =
+        || logged.map_or_else(|| set.next_mark_version(person(), room.outbox.now().wall), |it| it.row.sent_at);
     if let Some(corrected) = mention::corrected_id(content) {
         stamps.extend(own_message(room, author, &corrected).map(|scope| urgent_element(scope.id)));
     } else if is_urgent(content) && crate::body::visible(content).is_some() {
@@ -84,7 +85,11 @@ fn requested(room: &Room, author: &Jid, content: &Content) -> Result<Vec<El>, Re
     } else if is_guest_of_any_site(author) {
         return Err((ErrorType::Auth, Condition::Forbidden, "guests cannot acknowledge or close alerts: log in first"));
     } else if count > MAX_MARKS {
-        return Err((ErrorType::Modify, Condition::PolicyViolation, "a message may name at most 100 alerts: send several"));
+        return Err((
+            ErrorType::Modify,
+            Condition::PolicyViolation,
+            "a message may name at most 100 alerts: send several",
+        ));
     }
     let set = &room.features.alerts.set;
     let version = set.next_mark_version(person(&room.info, &author.to_bare()).id, room.outbox.now().wall);
@@ -94,7 +99,12 @@ fn requested(room: &Room, author: &Jid, content: &Content) -> Result<Vec<El>, Re
 }
 
 /// Replaces the user's elements of the namespace by the room's. The urgency of `content` must be decided.
-pub(in crate::feature) fn stamp(room: &Room, author: &Jid, content: Content, kind: LogKind) -> Result<Content, Refusal> {
+pub(in crate::feature) fn stamp(
+    room: &Room,
+    author: &Jid,
+    content: Content,
+    kind: LogKind,
+) -> Result<Content, Refusal> {
     if kind != LogKind::Message || is_transient_message(&content) {
         return Ok(wire::without_stamps(&content));
     }
@@ -111,7 +121,10 @@ pub(in crate::feature) fn stamp(room: &Room, author: &Jid, content: Content, kin
 /// Whether a sanitised message has no text, and only acknowledges alerts that its author has not acknowledged. A user
 /// without voice is paged like any other, and may therefore send it.
 pub(in crate::feature) fn needs_no_voice(room: &Room, author: &Jid, content: &Content) -> bool {
-    if content.bytes().len() > MAX_ACKNOWLEDGEMENT_BYTES || is_transient_message(content) || is_guest_of_any_site(author) {
+    if content.bytes().len() > MAX_ACKNOWLEDGEMENT_BYTES
+        || is_transient_message(content)
+        || is_guest_of_any_site(author)
+    {
         return false;
     }
     let person = person(&room.info, &author.to_bare()).id;

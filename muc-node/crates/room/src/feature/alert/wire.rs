@@ -9,17 +9,15 @@ use warren_xmpp::form::is_true;
 use warren_xmpp::ns::WARREN_ALERTS as NS;
 use warren_xmpp::{ChildRef, Content, El, ns};
 
-use super::person;
+use super::{names, person};
 use crate::feature::webhook::has_webhook_address;
 use crate::federation::presence::without_alias;
 use crate::mention;
 use crate::payload::Message;
-use crate::state::{DecodedRow, RoomInfo, RoomView};
+use crate::state::{DecodedRow, RoomView};
 
 /// Nothing passes a stanza that is on the link, and one of this size takes 20 s at 1,200 bit/s.
 const MAX_ENTRY_BYTES: usize = 2000;
-/// The people whom one alert of a webhook addresses.
-pub(super) const MAX_NAMED: usize = 10;
 /// The marks in one message.
 pub(super) const MAX_MARKS: usize = 100;
 const MARKS: [(&str, MarkKind); 3] =
@@ -61,7 +59,7 @@ pub(in crate::feature) fn without_stamps(content: &Content) -> Content {
 }
 
 /// The critical alerts that a message fires. An urgent message is one itself.
-pub(crate) fn paged_ids(content: &Content) -> Vec<Id> {
+pub(crate) fn paging_ids(content: &Content) -> Vec<Id> {
     let firing = listed(content, "firing");
     let critical = firing.iter().filter(is_critical).filter_map(|alert| attr(&alert, "id"));
     critical.chain(content.find("urgent", NS).and_then(|stamp| attr(&stamp, "id"))).collect()
@@ -100,7 +98,7 @@ pub(super) fn marks(content: &Content) -> impl Iterator<Item = (MarkKind, Option
 fn to_element(entry: &Entry) -> Option<El> {
     let element = El::new("alert").attr_opt("page", entry.is_critical().then_some("true"));
     Some(match entry {
-        Entry::Fired(Firing { id, key, group, details, .. }) => element
+        Entry::Fired(Firing { id, key, group, details, names, .. }) => element
             .attr("id", id.to_string())
             .attr("key", key.to_string())
             .attr_opt("group", group.map(|group| group.to_string()))
@@ -108,7 +106,7 @@ fn to_element(entry: &Entry) -> Option<El> {
             .attr("start", details.start.0.to_string())
             .attr("name", &details.name)
             .text(&details.summary)
-            .children(details.named.iter().map(|named| El::new("to").attr("jid", named.jid.as_str()))),
+            .children(names.iter().map(|name| El::new("to").attr("name", name))),
         Entry::Ended(End { key, version, at, .. }) => {
             element.attr("key", key.to_string()).attr("v", version.0.to_string()).attr("end", at.0.to_string())
         }
@@ -160,16 +158,19 @@ pub(in crate::feature) fn to_contents(batch: &Batch, text_bytes: Option<usize>) 
 }
 
 /// The entries that only a webhook may write. Malformed ones are skipped.
-pub(super) fn parse_alerts(info: &RoomInfo, author: &Jid, nick: &str, content: &Content) -> Vec<Entry> {
-    if !has_webhook_address(author) {
+pub(super) fn parse_alerts(
+    view: RoomView<'_>,
+    (address, nick, peer): (&Jid, &str, Option<&BareJid>),
+    content: &Content,
+) -> Vec<Entry> {
+    if !has_webhook_address(address) {
         return Vec::new();
     }
-    let author = person(info, &author.to_bare());
+    let author = person(view.info, &address.to_bare());
     let message = content.find("firing", NS).and_then(|firing| attr(&firing, "in"));
     let cut = |text: &str, max_chars| text.chars().take(max_chars).collect();
     let firing = |alert: ChildRef<'_>| {
-        let named = alert.children();
-        let named = named.iter().filter_map(|to| attr::<BareJid>(&to, "jid")).take(MAX_NAMED);
+        let names: Vec<String> = alert.children().iter().filter_map(|to| attr(&to, "name")).collect();
         let details = Details {
             version: UnixMs(attr(&alert, "v")?),
             kind: Kind::Alert,
@@ -178,10 +179,18 @@ pub(super) fn parse_alerts(info: &RoomInfo, author: &Jid, nick: &str, content: &
             start: UnixMs(attr(&alert, "start")?),
             name: cut(&alert.attr("name").unwrap_or_default(), Report::MAX_NAME_CHARS),
             summary: cut(&alert.text(), Report::MAX_SUMMARY_CHARS),
-            named: named.map(|user| person(info, &user)).collect(),
+            named: names::look_up(view, address, peer, &names),
         };
         let (id, key) = (attr(&alert, "id")?, attr(&alert, "key")?);
-        Some(Entry::Fired(Firing { id, key, group: attr(&alert, "group"), message, pages: is_critical(&alert), details }))
+        Some(Entry::Fired(Firing {
+            id,
+            key,
+            group: attr(&alert, "group"),
+            message,
+            pages: is_critical(&alert),
+            details,
+            names,
+        }))
     };
     let source = author.source();
     let end = |alert: ChildRef<'_>| {
@@ -205,19 +214,30 @@ pub(super) fn parse_logged(
     // An alert names its site anyway.
     let routes = row.ingress.iter().chain(&message.origin);
     let nick = routes.fold(&*row.nick, |nick, room| without_alias(nick, room.domain().as_str()).unwrap_or(nick));
-    let mut entries = parse_alerts(view.info, author, nick, content);
+    let mut entries = parse_alerts(view, (author, nick, logged.author_peer(view.info.jid())), content);
     let author = person(view.info, &author.to_bare());
     entries.extend(marks(content).take(MAX_MARKS).filter_map(|(kind, scope, version)| {
         let is_reaction = content.has_ns(ns::REACTIONS);
-        Some(Entry::Marked(Mark { version: version?, kind, scope: scope?, person: author.id, nick: row.nick.to_string(), is_reaction }))
+        Some(Entry::Marked(Mark {
+            version: version?,
+            kind,
+            scope: scope?,
+            person: author.id,
+            nick: row.nick.to_string(),
+            is_reaction,
+        }))
     }));
     if let Some(id) = content.find("urgent", NS).and_then(|stamp| attr(&stamp, "id")) {
         let mentions = mention::of(view, row, message);
-        let mut named: Vec<_> = mention::addressed(content, &mentions).into_iter().map(|user| person(view.info, user)).collect();
+        let mut named: Vec<_> =
+            mention::addressed(content, &mentions).into_iter().map(|user| person(view.info, user)).collect();
         named.retain(|named| named.id != author.id);
         let details = Details {
             version: row.sent_at,
-            kind: Kind::Message { needs_each: !is_firing(content), is_for_all: mentions.iter().any(|mention| mention.all) },
+            kind: Kind::Message {
+                needs_each: !is_firing(content),
+                is_for_all: mentions.iter().any(|mention| mention.all),
+            },
             author,
             nick: row.nick.to_string(),
             start: logged.written_at(),
@@ -225,7 +245,15 @@ pub(super) fn parse_logged(
             summary: String::new(),
             named,
         };
-        entries.push(Entry::Fired(Firing { id, key: id, group: None, message: None, pages: true, details }));
+        entries.push(Entry::Fired(Firing {
+            id,
+            key: id,
+            group: None,
+            message: None,
+            pages: true,
+            details,
+            names: Vec::new(),
+        }));
     }
     entries
 }

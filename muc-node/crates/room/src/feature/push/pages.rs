@@ -60,7 +60,8 @@ impl Summons {
     /// before an alert.
     fn of(calls: &[(usize, Call)], attempts: &[Paging<'_>], wanted: impl Fn(usize, Call) -> bool) -> Option<Self> {
         let calls = calls.iter().copied().filter(|(at, call)| wanted(*at, *call));
-        let rank = |&(at, call): &(usize, Call)| (attempts[at].attempt.number == 1, attempts[at].is_message(), call, at);
+        let rank =
+            |&(at, call): &(usize, Call)| (attempts[at].attempt.number == 1, attempts[at].is_message(), call, at);
         let (shown, call) = calls.clone().max_by_key(rank)?;
         let (newest, _) = calls.clone().next_back()?;
         Some(Self { call, shown, count: calls.count() as u64, due: attempts[newest].attempt.due })
@@ -100,7 +101,8 @@ impl Pages {
 
     /// The time up to which all pages have been delivered, if it may have changed since the last call.
     pub(super) fn take_progress(&mut self) -> Option<UnixMs> {
-        std::mem::take(&mut self.has_progress).then(|| self.owed.values().map(|owed| owed.after).fold(self.requested, UnixMs::min))
+        std::mem::take(&mut self.has_progress)
+            .then(|| self.owed.values().map(|owed| owed.after).fold(self.requested, UnixMs::min))
     }
 
     pub(super) fn send_due(&mut self, alerts: &mut Alerts, readers: Readers<'_>, outbox: &mut Outbox) {
@@ -113,14 +115,16 @@ impl Pages {
             alerts.advance_schedule(now);
         }
         let oldest = self.owed.values().map(|owed| owed.after).fold(self.requested, UnixMs::min);
-        let attempts: Vec<_> = alerts.schedule().due_after(oldest).filter_map(|it| Paging::new(it, alerts.set(), readers)).collect();
+        let attempts: Vec<_> =
+            alerts.schedule().due_after(oldest).filter_map(|it| Paging::new(it, alerts.set(), readers)).collect();
         let (plan, settled) = self.plan(&attempts, readers);
         let wanted = plan.keys().map(|summons| &attempts[summons.shown]).filter(|shown| shown.is_message());
         let wanted = wanted.filter_map(|shown| alerts.newest_version(shown.attempt.id)).collect();
         let Some(rows) = self.lookup.poll(&wanted, view, outbox) else { return };
 
         self.owed.retain(|user, _| !settled.contains(user));
-        let informs_bystanders = plan.keys().any(|it| it.call == Call::Ordinary) && admit(&mut self.bystanders, EVERYONE_RATE, now);
+        let informs_bystanders =
+            plan.keys().any(|it| it.call == Call::Ordinary) && admit(&mut self.bystanders, EVERYONE_RATE, now);
         for (summons, recipients) in plan {
             let notification = render_summons(summons, &attempts[summons.shown], alerts, &rows, view);
             if summons.call != Call::Ordinary {
@@ -142,8 +146,10 @@ impl Pages {
         let view = readers.view;
         let is_new = |at: usize| attempts[at].attempt.due > self.requested;
         let mut users = if attempts.is_empty() { BTreeSet::new() } else { readers.among(&Audience::Everyone) };
-        let named: BTreeSet<_> = attempts.iter().flat_map(|it| &it.alert.details.named).map(|named| &named.jid).collect();
-        let outsiders: BTreeSet<_> = named.into_iter().filter(|user| !users.contains(*user) && readers.is_reached_by_mention(user)).collect();
+        let named: BTreeSet<_> =
+            attempts.iter().flat_map(|it| &it.alert.details.named).map(|named| &named.jid).collect();
+        let outsiders: BTreeSet<_> =
+            named.into_iter().filter(|user| !users.contains(*user) && readers.is_reached_by_mention(user)).collect();
         users.extend(outsiders.iter().copied().cloned());
 
         let mut plan = Plan::new();
@@ -154,14 +160,16 @@ impl Pages {
             let person = person(view.info, &user);
             let is_outsider = outsiders.contains(&user);
             let first = attempts.partition_point(|it| it.attempt.due <= after);
-            let calls = attempts.iter().enumerate().skip(first).filter_map(|(at, it)| Some((at, it.call_for(&person)?)));
+            let calls =
+                attempts.iter().enumerate().skip(first).filter_map(|(at, it)| Some((at, it.call_for(&person)?)));
             let calls: Vec<_> = calls.filter(|(_, call)| !is_outsider || *call == Call::NamedPage).collect();
             let page = Summons::of(&calls, attempts, |_, call| call != Call::Ordinary);
             let ordinary = Summons::of(&calls, attempts, |at, call| call == Call::Ordinary && is_new(at));
             if page.is_none() && owed.is_some() {
                 settled.insert(user.clone());
             }
-            let page = page.filter(|page| page.due > self.requested || owed.is_some_and(|owed| owed.retry_at <= view.now.mono));
+            let page = page
+                .filter(|page| page.due > self.requested || owed.is_some_and(|owed| owed.retry_at <= view.now.mono));
             for summons in page.into_iter().chain(ordinary) {
                 let is_personal = summons.call == Call::NamedPage || is_conversation(view.info.jid());
                 let reason = if is_personal { Reason::Personal } else { readers.reason(&Audience::Everyone, &user) };
@@ -179,7 +187,13 @@ fn scheduled(alerts: &Alerts) -> Option<Duration> {
     alerts.schedule().deadline().filter(|_| alerts.schedule().has_first_page() || !alerts.holds_reminders())
 }
 
-fn render_summons(summons: Summons, shown: &Paging<'_>, alerts: &Alerts, rows: &Rows, view: RoomView<'_>) -> Notification {
+fn render_summons(
+    summons: Summons,
+    shown: &Paging<'_>,
+    alerts: &Alerts,
+    rows: &Rows,
+    view: RoomView<'_>,
+) -> Notification {
     let id = shown.attempt.id;
     let logged = alerts.newest_version(id).and_then(|position| rows.get(&position)?.as_deref());
     let content = logged.and_then(|logged| render::logged_message(view, logged));

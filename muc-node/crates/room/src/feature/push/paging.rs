@@ -36,7 +36,8 @@ impl<'a> Paging<'a> {
         let is_for_all = matches!(alert.details.kind, Kind::Message { is_for_all: true, .. });
         let is_narrowed = !is_for_all && named.iter().any(|person| may_be_paged(&person.jid, readers));
         let is_unacknowledged = set.acknowledgements(alert).next().is_none();
-        let is_unanswered = is_unacknowledged || named.iter().all(|person| set.acknowledgement(alert, person.id).is_none());
+        let is_unanswered =
+            is_unacknowledged || named.iter().all(|person| set.acknowledgement(alert, person.id).is_none());
         let pages_room = match attempt.number {
             _ if !is_narrowed => is_unacknowledged,
             // A bystander's earlier reaction does not prevent the escalation, because nobody had been asked to take over.

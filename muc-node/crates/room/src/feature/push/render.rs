@@ -36,7 +36,8 @@ pub(super) fn private_message(view: RoomView<'_>, message: PrivateMessage<'_>) -
 pub(super) fn alert(view: RoomView<'_>, details: &Details) -> Notification {
     let is_alert = details.kind == Kind::Alert;
     let text = title(&details.name, &details.summary);
-    let notification = unlogged(view, &details.author.jid, &details.nick, text, !is_alert && !view.info.is_non_anonymous());
+    let notification =
+        unlogged(view, &details.author.jid, &details.nick, text, !is_alert && !view.info.is_non_anonymous());
     Notification { is_alert, ..notification }
 }
 
