@@ -10,7 +10,7 @@ use warren_model::{RemoteModeration, Role, UnixMs};
 use warren_xmpp::Content;
 
 use super::{Topology, presence};
-use crate::feature::acknowledgement::needs_no_voice;
+use crate::feature::alert::needs_no_voice;
 use crate::feature::blocking::blocks;
 use crate::feature::{Moderation, retract, sanitize_message};
 use crate::io::Effect;
@@ -174,7 +174,7 @@ fn check_author(room: &Room, message: &Candidate<'_>) -> Result<(), Refusal> {
     let author = author.unwrap_or(peer);
     let privileges = presence::remote_privileges(room.view(), peer, author, Privileges::default());
     let has_voice = privileges.map_err(|_| Refusal::NotAdmitted)?.role >= Role::Participant
-        || needs_no_voice(&room.federation, author, &sanitize_message(message.content));
+        || needs_no_voice(room, author, &sanitize_message(message.content));
     refuse_if(!has_voice, Refusal::NoVoice)
 }
 

@@ -120,7 +120,7 @@ pub(in crate::feature) fn stamp(
 
 /// Whether a sanitised message has no text, and only acknowledges alerts that its author has not acknowledged. A user
 /// without voice is paged like any other, and may therefore send it.
-pub(in crate::feature) fn needs_no_voice(room: &Room, author: &Jid, content: &Content) -> bool {
+pub(crate) fn needs_no_voice(room: &Room, author: &Jid, content: &Content) -> bool {
     if content.bytes().len() > MAX_ACKNOWLEDGEMENT_BYTES
         || is_transient_message(content)
         || is_guest_of_any_site(author)
@@ -131,6 +131,7 @@ pub(in crate::feature) fn needs_no_voice(room: &Room, author: &Jid, content: &Co
     let awaits = |scope: Option<Scope>| scope.is_some_and(|scope| room.features.alerts.set.awaits(scope, person));
     let payloads = content.iter().filter(|child| !matches!(child.ns, ns::SID | ns::HINTS | ns::CHAT_STATES)).count();
     let marks: Vec<_> = wire::marks(content).filter(|(kind, ..)| *kind == MarkKind::Acknowledged).collect();
-    payloads == marks.len() && marks.iter().any(|(_, scope, _)| awaits(*scope))
-        || payloads == 1 && reactions(content) == [true] && awaits(reaction_scope(room, content))
+    let has_reaction = reactions(content) == [true];
+    let mut scopes = marks.iter().map(|(_, scope, _)| *scope).chain([reaction_scope(room, content)]);
+    payloads == marks.len() + usize::from(has_reaction) && scopes.any(awaits)
 }
