@@ -24,12 +24,15 @@ pub use self::sites::{Link, Sites, federated};
 pub const NOW: Now = Now { mono: Duration::from_secs(1000), wall: UnixMs(1_700_000_000_000) };
 const SECRET: Secret = Secret([7; 32]);
 
-/// Runs a room as a node would: commits the room's writes to an in-memory store and answers its reads. The room checks
-/// its invariants after every input. Each method that passes an input to the room returns the resulting effects.
+/// Runs a room as a node would: commits the room's writes to an in-memory store, answers its reads and reports its
+/// pages. The room checks its invariants after every input. Each method that passes an input to the room returns the
+/// resulting effects.
 pub struct RoomHarness {
     pub room: Room,
     /// The time of the next input. Setting it runs no timers; [`RoomHarness::advance`] does.
     pub now: Now,
+    /// Whether each page is reported as delivered at once. Otherwise, it gets no report.
+    pub reports_pages: bool,
     site: Arc<Site>,
     keys: Keys,
     pub store: Model,
@@ -57,6 +60,7 @@ impl RoomHarness {
         let mut harness = Self {
             room,
             now,
+            reports_pages: true,
             site,
             keys,
             store,
@@ -78,7 +82,7 @@ impl RoomHarness {
         let mut effects = Vec::new();
         self.room.handle(input, self.now, &mut effects);
         self.execute(&effects);
-        effects.into()
+        self.report_pages(effects.into())
     }
 
     /// Passes an input to the room, and answers all store reads that the room requests.
@@ -145,7 +149,7 @@ impl RoomHarness {
         let mut effects = Vec::new();
         let response = self.room.execute(command, self.now, &mut effects);
         self.execute(&effects);
-        Ok((response?, effects.into()))
+        Ok((response?, self.report_pages(effects.into())))
     }
 
     /// Advances the monotonic clock and the wall clock, and runs each timer when it is due.
@@ -288,6 +292,15 @@ impl RoomHarness {
     pub fn logged_ids(&self) -> Vec<String> {
         let messages = self.log().into_iter().filter(|row| matches!(row.kind, LogKind::Message | LogKind::Subject));
         messages.map(|row| row.id.unwrap_or_else(|| self.keys.encode(row.epoch, row.seq)).into()).collect()
+    }
+
+    /// Reports the pages in `effects` as delivered, and appends the effects of the reports.
+    fn report_pages(&mut self, effects: Effects) -> Effects {
+        if !self.reports_pages {
+            return effects;
+        }
+        let reports = effects.page_reports(None);
+        effects.followed_by(reports.into_iter().map(|report| self.deliver(Input::Paged(report))).collect())
     }
 
     /// Commits the store writes in `effects`, and queues the store reads.

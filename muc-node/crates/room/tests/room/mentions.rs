@@ -204,7 +204,7 @@ fn webhook_mentions_a_user_name() {
         id: "1".into(),
         text: "@tina".into(),
         urgent: false,
-        alerts: Vec::new(),
+        notification: None,
     };
     let (_, effects) = room(Anonymity::NonAnonymous).command(&RoomCommand::Post(post)).unwrap();
     assert_eq!(shown(&effects), ["jid='tina@hq.lit' begin='0' end='5'"]);

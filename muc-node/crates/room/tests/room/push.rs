@@ -1,8 +1,12 @@
 //! The requests for push notifications: whom a message concerns, and who may read it.
 
 mod alerts;
+mod fixture;
+mod list;
+mod marks;
 mod mention_all;
 mod paging;
+mod routes;
 mod urgent;
 
 use std::sync::Arc;
@@ -101,6 +105,12 @@ fn retract(id: &str) -> String {
     format!("<retract xmlns='{}' id='{id}'/>", ns::RETRACT)
 }
 
+/// Alice removes a message.
+fn moderate(room: &mut RoomHarness, id: &str) {
+    let retract = format!("<retract xmlns='{}'/>", ns::RETRACT);
+    room.send_iq(ALICE, "set", &format!("<moderate xmlns='{}' id='{id}'>{retract}</moderate>", ns::MODERATE));
+}
+
 fn post(room: &mut RoomHarness, webhook: &str, text: &str, urgent: bool) -> Effects {
     let post = Post {
         webhook: webhook.into(),
@@ -108,7 +118,7 @@ fn post(room: &mut RoomHarness, webhook: &str, text: &str, urgent: bool) -> Effe
         id: text.into(),
         text: text.into(),
         urgent,
-        alerts: Vec::new(),
+        notification: None,
     };
     room.command(&RoomCommand::Post(post)).unwrap().1
 }
@@ -162,11 +172,11 @@ fn one_request_has_the_mentioned_people_and_the_followers() {
 }
 
 #[test]
-fn site_without_push_requests_and_stores_nothing() {
+fn site_without_push_requests_nothing_and_lets_the_room_sleep() {
     let mut room = room_with(config());
     change_site(&mut room, |site| site.has_push = false);
     assert_eq!(pushed(&write(&mut room, ALICE, "@bob", URGENT)), "");
-    assert!(!urgent::has_record(&room));
+    assert!(!fixture::is_awake(&room));
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! The recovery of a room's messages from its peers.
 
 mod audit;
-mod fleet;
+pub mod fleet;
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;

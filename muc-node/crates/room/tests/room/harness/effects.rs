@@ -1,8 +1,10 @@
 //! Helpers that filter a room's outputs (effects), such as stanzas and store writes, for a test's assertions.
 
 use std::ops::Deref;
+use std::time::Duration;
 
 use jid::Jid;
+use warren_model::notification::PageReport;
 use warren_model::{LogRow, Row};
 use warren_room::Effect;
 use warren_xmpp::broadcast::{Broadcast, Output};
@@ -53,6 +55,16 @@ impl Effects {
     pub fn log_rows(&self) -> Vec<LogRow> {
         let row = |effect: &Effect| if let Effect::Persist(Row::Log(row)) = effect { Some(row.clone()) } else { None };
         self.iter().filter_map(row).collect()
+    }
+
+    /// One report for each page, which covers all of its recipients.
+    pub fn page_reports(&self, retry_after: Option<Duration>) -> Vec<PageReport> {
+        let report = |effect: &Effect| {
+            let Effect::Push(request) = effect else { return None };
+            let users = request.recipients.iter().map(|(user, _)| user.clone()).collect();
+            Some(PageReport { due: request.due?, users, retry_after })
+        };
+        self.iter().filter_map(report).collect()
     }
 
     /// The name of the exceeded limit, for each action that the room refused because of a limit.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use warren_model::notification::PushRequest;
 use warren_model::{FederationConfig, Now, RoomConfig, RoomInstance, Secret, Uplink};
 use warren_room::{Effect, Input, NewRoom, PeeringEvent, Site};
 use warren_xmpp::broadcast::{Output, PeerClass};
@@ -52,6 +53,7 @@ pub struct Sites {
     /// The stanzas that each site has received from other sites.
     pub received: Vec<Vec<String>>,
     pub events: Vec<Vec<PeeringEvent>>,
+    pub pushes: Vec<Vec<PushRequest>>,
     /// The delay of each message that a site has logged from another site.
     pub lags: Vec<Vec<Duration>>,
 }
@@ -72,6 +74,7 @@ impl Sites {
         self.to_users.push(Vec::new());
         self.received.push(Vec::new());
         self.events.push(Vec::new());
+        self.pushes.push(Vec::new());
         self.lags.push(Vec::new());
     }
 
@@ -114,6 +117,7 @@ impl Sites {
                     self.to_users[at].push(text(&broadcast.variants.plain.to(self.rooms[at].room.jid())));
                 }
                 Effect::Peering(_, event) => self.events[at].push(event.clone()),
+                Effect::Push(request) => self.pushes[at].push(request.clone()),
                 Effect::PeerMessageLogged { sent_at } => self.lags[at].push(self.rooms[at].now.wall.since(*sent_at)),
                 _ => {}
             }

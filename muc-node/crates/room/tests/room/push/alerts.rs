@@ -1,220 +1,358 @@
-//! An alert pages when it begins to fire, until it is acknowledged or resolved.
+//! How a webhook's notifications open and end alerts.
 
-use serde_json::{Value, json};
-use warren_model::Uplink;
+use warren_room::command::{Notification, PostOutcome, Report};
 
-use super::paging::alerts as pages;
-use super::urgent::{acknowledge, has_record};
+use super::fixture::*;
 use super::*;
-use crate::harness::{Link, Sites, federated};
-
-const ROOM_PAGE: &str = "!alice bob lisa mia";
-
-/// The key, the state and the text of an alert. The key 0 stands for none.
-type Alert<'a> = (u64, &'a str, &'a str);
-
-const DOWN: Alert = (1, "Urgent", "db1 is down");
-const UP: Alert = (1, "Resolved", "db1 is down");
-
-/// Posts a notification in the form in which another node passes it on. Each alert has a line below the heading.
-fn notify(room: &mut RoomHarness, webhook: &str, alerts: &[Alert]) -> Effects {
-    let text = alerts.iter().fold("[ALERTS]".to_owned(), |text, (.., line)| format!("{text}\n- {line}"));
-    let describe = |(line, (key, state, _)): (usize, &Alert)| json!({"key": (*key > 0).then_some(key), "state": state, "line": line});
-    let post = json!({
-        "webhook": webhook,
-        "domain": if room.room.jid().as_str() == ROOM { "hq.lit" } else { "ship.lit" },
-        "id": format!("post-{}", room.room.head().0),
-        "text": text,
-        "urgent": alerts.iter().any(|(_, state, _)| *state == "Urgent"),
-        "alerts": (1..).zip(alerts).map(describe).collect::<Value>(),
-    });
-    room.command(&RoomCommand::Post(serde_json::from_value(post).unwrap())).unwrap().1
-}
-
-fn acknowledge_newest(room: &mut RoomHarness, user: &str) -> Effects {
-    let id = room.logged_ids().pop().unwrap();
-    acknowledge(room, user, &id)
-}
-
-fn incidents(room: &RoomHarness) -> usize {
-    room.record_keys().iter().filter(|key| key.starts_with("incident ")).count()
-}
+use crate::harness::Link;
 
 #[test]
-fn pages_stop_when_the_last_urgent_alert_of_a_post_resolves() {
+fn pages_stop_when_the_last_critical_alert_of_a_group_resolves() {
     let mut room = room_with(config());
-    assert_eq!(pages(&notify(&mut room, "siren", &[DOWN, (2, "Urgent", "db2"), (3, "Ordinary", "slow")])), ROOM_PAGE);
-    assert_eq!(pages(&notify(&mut room, "siren", &[(2, "Urgent", "db2"), UP])), "");
-    assert_eq!(pages(&room.advance(MINUTE)), ROOM_PAGE);
-    assert_eq!(pages(&notify(&mut room, "siren", &[(3, "Ordinary", "slow"), (2, "Resolved", "db2")])), "");
-    assert_eq!(pages(&room.advance(4 * MINUTE)), "");
-    assert!(!has_record(&room) && incidents(&room) == 0);
+    let first = notify(&mut room, group("g", [critical("db1"), critical("db2"), warning("slow")]));
+    assert_eq!((pages(&first).as_str(), counts_for(&first, "bob")), (ROOM_PAGE, vec![2]));
+    let second = group("g", [critical("db2"), warning("slow"), resolved(critical("db1"), NOW.wall)]);
+    assert_eq!(pages(&notify(&mut room, second)), "");
+    assert_eq!(pushed(&room.advance(MINUTE)), "alice bob lisa mia: db2: is down");
+    assert_eq!(pages(&notify(&mut room, group("g", [warning("slow"), resolved(critical("db2"), NOW.wall)]))), "");
+    assert_eq!(pages(&room.advance(DAY)), "");
+    assert_eq!(list(&mut room).states(), "slow quiet");
 }
 
 #[test]
 fn acknowledged_alert_never_pages_again_but_a_new_one_in_its_group_does() {
     let mut room = room_with(config());
-    notify(&mut room, "siren", &[DOWN, (2, "Ordinary", "slow")]);
-    acknowledge_newest(&mut room, BOB);
-    assert_eq!(pages(&notify(&mut room, "siren", &[DOWN, (2, "Resolved", "slow")])), "");
+    notify(&mut room, group("g", [critical("db1"), warning("slow")]));
+    let id = newest_id(&room);
+    acknowledge(&mut room, BOB, &id);
+    assert_eq!(pages(&notify(&mut room, group("g", [critical("db1"), resolved(warning("slow"), NOW.wall)]))), "");
     assert_eq!(pages(&room.advance(DAY)), "");
-    assert_eq!(pages(&notify(&mut room, "siren", &[DOWN])), "");
-    assert_eq!(pages(&notify(&mut room, "siren", &[(3, "Urgent", "db3"), DOWN])), ROOM_PAGE);
-    notify(&mut room, "siren", &[DOWN, (3, "Resolved", "db3")]);
-    assert_eq!(pages(&room.advance(MINUTE)), "");
+    assert_eq!(pages(&notify(&mut room, group("g", [critical("db1")]))), "");
+    let effects = notify(&mut room, group("g", [critical("db1"), critical("db3")]));
+    assert_eq!(pushed(&effects), "alice bob lisa mia: db3: is down");
+    notify(&mut room, group("g", [critical("db1"), resolved(critical("db3"), NOW.wall)]));
+    assert_eq!(pages(&room.advance(DAY)), "");
 }
 
 #[test]
-fn unacknowledged_alert_pages_anew_after_its_last_repeat() {
+fn warning_pages_if_it_becomes_critical() {
     let mut room = room_with(config());
-    notify(&mut room, "siren", &[DOWN]);
-    room.join("guest-1@hq.lit/r", "Guest");
-    acknowledge_newest(&mut room, "guest-1@hq.lit/r");
-    assert_eq!(pages(&notify(&mut room, "siren", &[DOWN])), "");
-    for wait in [1, 4, 10, 45, 120] {
-        assert!(pages(&room.advance(wait * MINUTE)).starts_with("!alice bob"));
+    assert_eq!(pages(&report(&mut room, warning("db1"))), "");
+    assert_eq!(pages(&fire(&mut room, "db1")), ROOM_PAGE);
+    assert_eq!(list(&mut room).states(), "db1 paging");
+}
+
+#[test]
+fn resolution_applies_whatever_start_it_states() {
+    for start in [NOW.wall.minus(HOUR), NOW.wall.plus(MINUTE)] {
+        let mut room = room_with(config());
+        fire(&mut room, "db1");
+        room.advance(2 * MINUTE);
+        let resolution = resolved(critical_since("db1", start), room.now.wall);
+        notify(&mut room, Notification { is_complete: false, ..group("db1", [resolution]) });
+        assert_eq!(pages(&room.advance(DAY)), "");
+        assert!(!is_awake(&room));
     }
-    assert!(pages(&notify(&mut room, "siren", &[DOWN])).starts_with("!alice bob"));
-    notify(&mut room, "siren", &[UP]);
-    assert!(!has_record(&room) && incidents(&room) == 0);
 }
 
 #[test]
-fn any_acknowledgement_ends_the_pages_of_a_named_person() {
+fn alert_that_fires_again_unnoticed_is_one_alert_and_ends_with_one_resolution() {
     let mut room = room_with(config());
-    assert_eq!(pages(&notify(&mut room, "siren", &[(1, "Urgent", "@lisa")])), "alice bob mia; @lisa");
-    acknowledge_newest(&mut room, BOB);
-    assert_eq!(pages(&room.advance(5 * MINUTE)), "");
+    fire(&mut room, "db1");
+    room.advance(2 * MINUTE);
+    let again = critical_since("db1", NOW.wall.plus(MINUTE));
+    report(&mut room, again.clone());
+    assert_eq!(list(&mut room).states(), "db1 paging");
+    report(&mut room, resolved(again, NOW.wall.plus(2 * MINUTE)));
+    assert_eq!(pages(&room.advance(DAY)), "");
 }
 
 #[test]
-fn page_is_narrowed_only_if_each_alert_that_pages_has_a_name() {
-    let named = (2, "Urgent", "@lisa db2");
-    for (alerts, expected) in [
-        ([DOWN, (2, "Ordinary", "@lisa slow")], ROOM_PAGE),
-        ([DOWN, (2, "Resolved", "é @lisa")], ROOM_PAGE),
-        ([DOWN, named], ROOM_PAGE),
-        ([named, (3, "Ordinary", "@mia slow")], "alice bob mia; @lisa"),
-    ] {
-        assert_eq!(pages(&notify(&mut room_with(config()), "siren", &alerts)), expected, "{alerts:?}");
-    }
+fn late_resolution_does_not_end_a_later_occurrence() {
     let mut room = room_with(config());
-    notify(&mut room, "siren", &[named]);
-    let effects = notify(&mut room, "siren", &[(1, "Urgent", "ask ops@hq.lit"), named]);
-    assert_eq!(pushed(&effects), "alice bob lisa mia: [ALERTS]\n- ask ops@hq.lit\n- lisa db2");
-}
-
-#[test]
-fn webhook_mentions_only_with_an_at_sign() {
-    let mut room = room_with(config());
-    assert_eq!(pushed(&post(&mut room, "ci", "Bob pushed to main", false)), "");
-    assert_eq!(pushed(&post(&mut room, "ci", "@Bob Alice pushed", false)), "bob: @Bob Alice pushed");
-    assert_eq!(pushed(&write(&mut room, ALICE, "Bob pushed", "")), "bob: Bob pushed");
-}
-
-#[test]
-fn only_its_webhook_resolves_or_suppresses_an_alert() {
-    let mut room = room_with(config());
-    notify(&mut room, "ci", &[DOWN]);
-    acknowledge_newest(&mut room, BOB);
-    let forged = format!("<resolved xmlns='urn:warren:alerts:0' id='post-{}'/>", room.room.head().0);
-    assert_eq!(pages(&notify(&mut room, "siren", &[DOWN])), ROOM_PAGE);
-    notify(&mut room, "ci", &[UP]);
-    write(&mut room, BOB, "fixed", &forged);
-    join_remotely(&mut room, SAM);
-    arrive_late(&mut room, "webhook#siren@ship.lit/webhook", "fixed elsewhere", &forged);
-    assert!(room.log_contains("fixed elsewhere"));
+    fire(&mut room, "db1");
+    resolve(&mut room, "db1");
+    room.advance(2 * MINUTE);
+    assert_eq!(pages(&report(&mut room, critical_since("db1", NOW.wall.plus(MINUTE)))), ROOM_PAGE);
+    report(&mut room, resolved(critical("db1"), NOW.wall));
     assert_eq!(pages(&room.advance(MINUTE)), ROOM_PAGE);
-    notify(&mut room, "siren", &[UP]);
-    assert_eq!(pages(&room.advance(4 * MINUTE)), "");
 }
 
 #[test]
-fn alert_without_a_key_or_above_the_rate_limit_pages_with_its_next_notification() {
-    let mut room = room_with(config());
-    for _ in 0..5 {
-        assert_eq!(pages(&notify(&mut room, "siren", &[(0, "Urgent", "unknown")])), ROOM_PAGE);
-        acknowledge_newest(&mut room, BOB);
+fn stale_firing_after_a_resolution_pages_only_if_it_stands_for_a_minute() {
+    for (is_resolved_again, expected) in [(true, ""), (false, ROOM_PAGE)] {
+        let mut room = room_with(config());
+        fire(&mut room, "db1");
+        resolve(&mut room, "db1");
+        room.advance(5 * SECOND);
+        assert_eq!(pages(&fire(&mut room, "db1").followed_by(room.advance(50 * SECOND))), "");
+        if is_resolved_again {
+            report(&mut room, resolved(critical("db1"), NOW.wall));
+        }
+        room.restart();
+        assert_eq!(pages(&room.advance(30 * SECOND)), expected);
     }
-    assert_eq!(pages(&notify(&mut room, "siren", &[DOWN])), "");
+}
+
+#[test]
+fn only_a_complete_notification_of_its_group_ends_an_unlisted_alert() {
+    let mut room = room_with(config());
+    notify(&mut room, group("g", [critical("db1"), critical("db2"), critical("moved")]));
+    notify(&mut room, group("other", [critical("moved")]));
+    notify(&mut room, Notification { is_complete: false, ..group("g", [critical("db1")]) });
+    assert_eq!(room.room.alert_counts().paging, 3);
+    room.restart();
+    room.advance(10 * MINUTE);
+    notify(&mut room, group("g", [critical("db1")]));
+    let mut names: Vec<_> = list(&mut room).rows.into_iter().map(|row| row.name).collect();
+    names.sort();
+    assert_eq!(names, ["db1", "moved"]);
+}
+
+#[test]
+fn repeated_notification_shows_nothing_and_is_logged_at_most_hourly() {
+    let mut sites = two_sites();
+    sites.act(SHIP, |room| fire(room, "db1"));
+    let first_heard = list(&mut sites.rooms[HQ]).rows.remove(0).heard;
+    let logged = sites.rooms[SHIP].logged_ids().len();
+    for _ in 0..25 {
+        for room in &mut sites.rooms {
+            room.skip_to(room.now.mono + 5 * MINUTE);
+        }
+        assert_eq!(shown(&sites.act(SHIP, |room| fire(room, "db1"))), [""; 0]);
+        sites.wait(1);
+    }
+    assert_eq!(sites.rooms[SHIP].logged_ids().len(), logged + 2);
+    assert_eq!(sites.shown(HQ).matches("[ALERTS]").count(), 1);
+    assert!(list(&mut sites.rooms[HQ]).rows[0].heard > first_heard);
+}
+
+#[test]
+fn second_replica_of_the_sender_causes_no_second_message_or_page() {
+    let mut room = room_with(config());
+    let mut effects = fire(&mut room, "db1");
+    room.restart();
+    effects = effects.followed_by(fire(&mut room, "db1")).followed_by(room.advance(30 * SECOND));
+    assert_eq!((shown(&effects).len(), pages(&effects).as_str()), (1, ROOM_PAGE));
+    let effects = resolve(&mut room, "db1").followed_by(resolve(&mut room, "db1")).followed_by(room.advance(MINUTE));
+    assert_eq!((shown(&effects).len(), pages(&effects).as_str()), (1, ""));
+}
+
+#[test]
+fn report_without_a_start_pages_again_only_if_its_summary_changes() {
+    let cut = |summary: &str| Report { start: None, occurrence: None, summary: summary.into(), ..critical("cut") };
+    let mut room = room_with(config());
+    assert_eq!(pages(&report(&mut room, cut("3 more"))), ROOM_PAGE);
+    let id = newest_id(&room);
+    acknowledge(&mut room, BOB, &id);
     room.advance(MINUTE);
-    assert_eq!(pages(&notify(&mut room, "siren", &[DOWN, (0, "Urgent", "unknown")])), ROOM_PAGE);
-    notify(&mut room, "siren", &[UP]);
-    assert_eq!(pages(&room.advance(MINUTE)), ROOM_PAGE);
+    assert_eq!(pages(&report(&mut room, cut("3 more"))), "");
+    assert_eq!(pages(&report(&mut room, cut("4 more"))), ROOM_PAGE);
+    assert_eq!(list(&mut room).states(), "cut paging");
+}
+
+#[test]
+fn only_its_webhook_on_its_site_resolves_or_suppresses_an_alert() {
+    let mut sites = two_sites();
+    let room = &mut sites.rooms[HQ];
+    try_notify(room, "ci", group("db1", [critical("db1")]));
+    acknowledge(room, BOB, &newest_id(room));
+    assert_eq!(pages(&fire(room, "db1")), "!bob");
+    try_notify(room, "ci", group("db1", [resolved(critical("db1"), NOW.wall)]));
+    sites.act(SHIP, |room| resolve(room, "db1"));
+    let room = &mut sites.rooms[HQ];
+    assert_eq!(pages(&room.advance(MINUTE)), "!bob");
+    resolve(room, "db1");
+    assert_eq!(pages(&room.advance(4 * MINUTE)), "");
 }
 
 #[test]
 fn acknowledgement_and_resolution_apply_across_restarts() {
     let mut room = room_with(config());
-    notify(&mut room, "siren", &[DOWN]);
+    notify(&mut room, group("g", [critical("db1")]));
     room.restart();
-    acknowledge_newest(&mut room, BOB);
+    let id = newest_id(&room);
+    acknowledge(&mut room, BOB, &id);
     room.advance(DAY);
-    notify(&mut room, "siren", &[(2, "Urgent", "db2"), DOWN]);
+    notify(&mut room, group("g", [critical("db1"), critical("db2")]));
     room.restart();
-    notify(&mut room, "siren", &[DOWN, (2, "Resolved", "db2")]);
+    notify(&mut room, group("g", [critical("db1"), resolved(critical("db2"), NOW.wall.plus(DAY))]));
     room.restart();
     assert_eq!(pages(&room.advance(MINUTE)), "");
-    assert_eq!(incidents(&room), 1);
+    assert_eq!(list(&mut room).states(), "db1 acknowledged");
 }
 
 #[test]
-fn flood_of_alerts_is_bounded_and_evicts_no_other_webhook() {
+fn alert_pages_after_retention_has_deleted_its_message() {
+    let mut config = config();
+    config.retention.max_age = Some(MINUTE / 2);
+    let mut room = room_with(config);
+    fire(&mut room, "db1");
+    room.advance(2 * MINUTE);
+    room.trim_log(room.room.head());
+    room.restart();
+    assert_eq!(pushed(&room.advance(3 * MINUTE)), "alice bob lisa mia: db1: is down");
+    resolve(&mut room, "db1");
+    assert_eq!(pages(&room.advance(DAY)), "");
+}
+
+#[test]
+fn alert_is_forgotten_thirty_days_after_its_last_report() {
     let mut room = room_with(config());
-    notify(&mut room, "ci", &[DOWN]);
-    acknowledge_newest(&mut room, BOB);
-    for key in 1..140 {
-        room.skip_to(room.now.mono + MINUTE);
-        notify(&mut room, "siren", &[(key, "Urgent", "flap")]);
-        acknowledge_newest(&mut room, BOB);
-    }
-    assert_eq!(incidents(&room), 1 + 128);
-    assert_eq!(pages(&notify(&mut room, "ci", &[DOWN])), "");
+    let records = room.record_keys();
+    fire(&mut room, "silenced");
+    fire(&mut room, "ended");
+    resolve(&mut room, "ended");
+    report(&mut room, warning("lasting"));
+    let id = newest_id(&room);
+    acknowledge(&mut room, BOB, &id);
+    room.advance(29 * DAY);
+    report(&mut room, warning("lasting"));
+    assert_eq!(list(&mut room).states(), "silenced paging, lasting acknowledged");
+    room.advance(2 * DAY);
+    assert_eq!(list(&mut room).states(), "lasting acknowledged");
+    assert_eq!(pages(&room.advance(30 * DAY)), "");
+    let alert_records = |keys: Vec<Box<str>>| keys.into_iter().filter(|key| key.starts_with("alert")).count();
+    assert!(alert_records(room.record_keys()) <= alert_records(records) + 1, "{:?}", room.record_keys());
+    assert!(!is_awake(&room));
 }
 
 #[test]
-fn resolved_alert_leaves_the_inbox() {
+fn site_without_push_keeps_the_list_and_pages_when_it_gets_push() {
     let mut room = room_with(config());
-    let request = format!("<unread xmlns='{}'><inbox/></unread>", ns::WARREN_UNREAD);
-    let has_urgent = |room: &mut RoomHarness| room.send_iq(BOB, "get", &request).sent()[0].contains("urgent='true'");
-    notify(&mut room, "siren", &[DOWN]);
-    assert!(has_urgent(&mut room));
-    notify(&mut room, "siren", &[UP]);
-    assert!(!has_urgent(&mut room));
-}
-
-/// The first site has the webhooks and Sam. The second has Bob, and only that site has push.
-fn two_sites() -> Sites {
-    let mut sites = Sites::default();
-    let upstream = RoomConfig { clients: config().clients, ..federated(None) };
-    sites.add(PEER, upstream, site("rooms.ship.lit", [peer("rooms.lit", &["hq.lit"])]));
-    sites.add(ROOM, federated(Some(Uplink::to(PEER.parse().unwrap()))), push_site());
-    sites.act(0, |room| room.join(SAM, "Sam"));
-    sites.act(1, |room| room.join(BOB, "Bob"));
-    sites
+    change_site(&mut room, |site| site.has_push = false);
+    assert_eq!(pages(&fire(&mut room, "db1").followed_by(room.advance(HOUR))), "");
+    assert_eq!(list(&mut room).states(), "db1 paging");
+    change_site(&mut room, |site| site.has_push = true);
+    assert!(!counts_for(&room.advance(3 * HOUR), "bob").is_empty());
 }
 
 #[test]
-fn acknowledgement_on_another_site_silences_the_repeated_notification() {
-    let mut sites = two_sites();
-    sites.act(0, |room| notify(room, "siren", &[DOWN]));
-    assert_eq!(pages(&sites.rooms[1].advance(MINUTE)), "!bob");
-    sites.act(1, |room| acknowledge_newest(room, BOB));
-    sites.act(0, |room| notify(room, "siren", &[DOWN]));
-    assert_eq!(pages(&sites.rooms[1].advance(MINUTE)), "");
+fn moderation_of_its_message_ends_an_alert_and_deletes_its_text() {
+    let mut room = room_with(config());
+    report(&mut room, Report { summary: "the password is hunter2".into(), ..critical("db1") });
+    let id = newest_id(&room);
+    moderate(&mut room, &id);
+    assert_eq!(pages(&room.advance(DAY)), "");
+    assert!(!list(&mut room).xml.contains("hunter2") && !records_contain(&room, "hunter2"));
+}
+
+#[test]
+fn bot_ends_the_pages_of_its_own_message_and_of_no_other() {
+    let mut room = room_with(config());
+    let firing = format!("{URGENT}<firing xmlns='{NS}'/>");
+    let resolution = format!("<resolved xmlns='{NS}' id='down'/>");
+    assert_eq!(pages(&write(&mut room, ALICE, "down", &firing)), "!bob lisa mia");
+    write(&mut room, BOB, "fixed", &resolution);
+    room.restart();
+    assert_eq!(pages(&room.advance(MINUTE)), "!bob lisa mia");
+    write(&mut room, ALICE, "fixed", &resolution);
+    assert_eq!(pages(&room.advance(DAY)), "");
+
+    assert_eq!(pages(&write(&mut room, ALICE, "@lisa", &firing)), "bob mia; @lisa");
+    let id = newest_id(&room);
+    acknowledge(&mut room, BOB, &id);
+    assert_eq!(pages(&room.advance(DAY)), "");
 }
 
 #[test]
 fn resolution_overtakes_a_backlog() {
     let mut sites = two_sites();
-    sites.links[0] = Link::Congested;
+    sites.links[SHIP] = Link::Congested;
     for n in 0..20 {
-        sites.act(0, |room| write(room, SAM, &format!("backlog {n}"), ""));
+        sites.act(SHIP, |room| write(room, SAM, &format!("backlog {n}"), ""));
     }
-    sites.act(0, |room| notify(room, "siren", &[DOWN]));
+    sites.act(SHIP, |room| fire(room, "db1"));
     sites.wait(2);
-    assert!(has_record(&sites.rooms[1]));
-    sites.act(0, |room| notify(room, "siren", &[UP]));
+    assert_eq!(list(&mut sites.rooms[HQ]).states(), "db1 paging");
+    sites.act(SHIP, |room| resolve(room, "db1"));
     sites.wait(2);
-    assert!(!has_record(&sites.rooms[1]) && !sites.rooms[1].log_contains("backlog"));
+    assert_eq!(list(&mut sites.rooms[HQ]).states(), "");
+    assert!(!sites.rooms[HQ].log_contains("backlog"));
+}
+
+#[test]
+fn every_critical_alert_of_a_storm_is_paged_in_few_messages_and_pages() {
+    let mut room = room_with(config());
+    let mut effects = Effects::default();
+    for n in 0..1000 {
+        effects = effects.followed_by(fire(&mut room, &format!("db{n}"))).followed_by(room.advance(MINUTE / 1000));
+    }
+    effects = effects.followed_by(room.advance(30 * SECOND));
+    assert_eq!(room.room.alert_counts().paging, 1000);
+    let counts = counts_for(&effects, "bob");
+    assert!(counts.len() <= 20 && counts.iter().sum::<u64>() >= 1000, "{counts:?}");
+    assert!(shown(&effects).len() <= 20, "{}", shown(&effects).len());
+}
+
+#[test]
+fn storm_of_warnings_delays_neither_a_critical_alert_nor_its_resolution() {
+    let mut sites = two_sites();
+    for n in 0..300 {
+        sites.act(SHIP, |room| report(room, warning(&format!("slow{n}"))));
+    }
+    sites.act(SHIP, |room| fire(room, "db1"));
+    assert_eq!(sites.rooms[HQ].room.alert_counts().paging, 1);
+    sites.act(SHIP, |room| resolve(room, "db1"));
+    assert_eq!(sites.rooms[HQ].room.alert_counts().paging, 0);
+    sites.wait(20);
+    assert_eq!(sites.rooms[HQ].room.alert_counts().quiet, 300);
+}
+
+#[test]
+fn storm_reaches_the_other_site_across_a_restart() {
+    let mut sites = two_sites();
+    for n in 0..40 {
+        sites.act(SHIP, |room| fire(room, &format!("db{n}")));
+        sites.act(SHIP, |room| report(room, warning(&format!("slow{n}"))));
+    }
+    for ended in ["db0", "db39"] {
+        sites.act(SHIP, |room| resolve(room, ended));
+    }
+    sites.rooms[SHIP].restart();
+    sites.act(SHIP, RoomHarness::complete_reads);
+    sites.wait(60);
+    for room in &sites.rooms {
+        let counts = room.room.alert_counts();
+        assert_eq!([counts.paging, counts.quiet], [38, 40]);
+    }
+}
+
+#[test]
+fn reaction_to_a_combined_message_covers_all_of_its_groups() {
+    let mut room = room_with(config());
+    for n in 0..30 {
+        fire(&mut room, &format!("db{n}"));
+    }
+    assert_eq!(shown(&room.advance(10 * SECOND)).len(), 1);
+    let id = newest_id(&room);
+    acknowledge(&mut room, BOB, &id);
+    let counts = room.room.alert_counts();
+    assert_eq!([counts.paging, counts.acknowledged], [5, 25]);
+}
+
+#[test]
+fn large_group_is_one_message_in_small_entries() {
+    let mut room = room_with(config());
+    let effects = notify(&mut room, group("g", (0..500).map(|n| critical(&format!("db{n}")))));
+    assert_eq!((shown(&effects).len(), counts_for(&effects, "bob")), (1, vec![500]));
+    assert!(effects.log_rows().iter().all(|row| row.payload.len() < 10_000));
+    let id = newest_id(&room);
+    acknowledge(&mut room, BOB, &id);
+    assert_eq!(room.room.alert_counts().acknowledged, 500);
+}
+
+#[test]
+fn full_webhook_refuses_visibly_and_displaces_no_other_alert() {
+    let warnings = |part: usize| group(&part.to_string(), (0..10_000).map(|n| warning(&format!("{part}-{n}"))));
+    let mut room = room_with(config());
+    notify(&mut room, warnings(0));
+    notify(&mut room, warnings(1));
+    let (outcome, effects) = try_notify(&mut room, "siren", group("g", [warning("excess"), critical("db1")]));
+    assert_eq!((outcome, pages(&effects).as_str()), (PostOutcome::AlertsFull, ROOM_PAGE));
+    assert_eq!(try_notify(&mut room, "ci", group("g", [warning("other")])).0, PostOutcome::Stored);
+    assert_eq!(room.room.alert_counts().quiet, 20_001);
+    notify(&mut room, Notification { is_complete: false, ..group("0", [resolved(warning("0-0"), NOW.wall)]) });
+    notify(&mut room, group("g", [warning("excess"), critical("db1")]));
+    assert_eq!(room.room.alert_counts().quiet, 20_001);
 }

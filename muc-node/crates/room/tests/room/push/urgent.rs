@@ -1,59 +1,128 @@
-//! The repeats of urgent notifications, and what ends them.
+//! The repeats of pages, their delivery, and what ends those of a person's message.
 
-use warren_model::{History, RecordRow, Uplink};
+use warren_model::notification::PageReport;
+use warren_model::{History, OutagePolicy, RecordRow};
 
+use super::fixture::*;
 use super::*;
-use crate::harness::{Sites, federated};
+use crate::three_sites::{site_config, three_sites};
 
-pub(super) fn has_record(room: &RoomHarness) -> bool {
-    room.record_keys().iter().any(|key| key.starts_with("push "))
-}
-
-/// A room in which Alice has sent an urgent message, and the message's id. With a `history` of 0, each attempt reads
-/// the store.
+/// A room in which Alice has sent an urgent message, and the message's id. With a `history` of 0, each page reads the
+/// store.
 fn paged_room(history: u32) -> (RoomHarness, String) {
     let mut room = room_with(RoomConfig { history: History { max_messages: history, max_age: None }, ..config() });
     assert_eq!(pushed(&write(&mut room, ALICE, "fire", URGENT)), "bob lisa mia: fire");
-    let id = room.logged_ids().pop().unwrap();
+    let id = newest_id(&room);
     (room, id)
 }
 
-/// The second site has push, and joins the first.
-pub(super) fn two_sites() -> Sites {
-    let mut sites = Sites::default();
-    sites.add(PEER, federated(None), site("rooms.ship.lit", [peer("rooms.lit", &["hq.lit"])]));
-    sites.add(ROOM, federated(Some(Uplink::to(PEER.parse().unwrap()))), push_site());
-    sites
-}
-
-pub(super) fn acknowledge(room: &mut RoomHarness, from: &str, id: &str) -> Effects {
-    room.send_message(
-        from,
-        &format!("<reactions xmlns='{}' id='{id}'><reaction>✅</reaction></reactions>", ns::REACTIONS),
-    )
-}
+/// The two origins of a page.
+const ORIGINS: [fn(&mut RoomHarness) -> Effects; 2] =
+    [|room| write(room, ALICE, "fire", URGENT), |room| fire(room, "db1")];
 
 #[test]
-fn five_repeats_keep_their_schedule_across_restarts() {
-    let (mut room, _) = paged_room(0);
-    assert!(room.record_keys().contains(&RecordRow::AWAKE.into()));
-    let mut repeats = Vec::new();
-    for minute in 1..400 {
-        repeats.extend(requests(&room.advance(MINUTE)).iter().map(|request| (minute, request.notification.attempt)));
-        room.restart();
+fn repeats_keep_their_schedule_across_restarts() {
+    for origin in ORIGINS {
+        let mut room = room_with(config());
+        let mut last_due = requests(&origin(&mut room))[0].due;
+        let mut repeats = Vec::new();
+        for minute in 1..=600 {
+            for request in requests(&room.advance(MINUTE)) {
+                assert!(request.due > last_due);
+                last_due = request.due;
+                repeats.push((minute, request.notification.attempt));
+            }
+            assert!(is_awake(&room));
+            room.restart();
+        }
+        assert_eq!(repeats, [(1, 2), (5, 3), (15, 4), (60, 5), (180, 6), (360, 7), (540, 8)]);
     }
-    assert_eq!(repeats, [(1, 2), (5, 3), (15, 4), (60, 5), (180, 6)]);
-    assert!(!has_record(&room) && !room.record_keys().contains(&RecordRow::AWAKE.into()));
 }
 
 #[test]
-fn restart_repeats_the_first_attempt_as_soon_as_the_accounts_are_known() {
-    let (mut room, _) = paged_room(20);
-    change_site(&mut room, |site| site.blocklists = None);
+fn undelivered_page_is_requested_after_a_restart_as_soon_as_the_accounts_are_known() {
+    for origin in ORIGINS {
+        let mut room = room_with(config());
+        room.reports_pages = false;
+        let first = origin(&mut room);
+        change_site(&mut room, |site| site.blocklists = None);
+        room.restart();
+        assert_eq!(pushed(&room.advance(SECOND)), "");
+        let mut site = room.room.site().clone();
+        site.blocklists = Some(Arc::default());
+        let again = room.handle(Input::Site(site.into())).followed_by(room.advance(Duration::ZERO));
+        assert_eq!(pushed(&again), pushed(&first));
+        assert!(requests(&again)[0].due <= requests(&first)[0].due);
+    }
+}
+
+/// A room whose alert has paged five times. The last page is returned without a report, and the next is two hours away.
+fn room_with_unreported_page() -> (RoomHarness, PageReport) {
+    let mut room = room_with(config());
+    fire(&mut room, "db1");
+    room.advance(59 * MINUTE);
+    room.reports_pages = false;
+    let report = room.advance(MINUTE).page_reports(None).remove(0);
+    room.reports_pages = true;
+    (room, report)
+}
+
+#[test]
+fn failed_page_is_repeated_only_for_those_who_lack_it() {
+    let (mut room, report) = room_with_unreported_page();
+    room.handle(Input::Paged(PageReport { users: vec![account("alice"), account("lisa")], ..report.clone() }));
+    room.handle(Input::Paged(PageReport { users: vec![account("bob")], retry_after: Some(5 * SECOND), ..report }));
+    assert_eq!(pages(&room.advance(4 * SECOND)), "");
+    let retry = room.advance(SECOND);
+    assert_eq!(pages(&retry), "!bob");
+    assert!(requests(&retry)[0].due <= Some(report.due));
+    assert_eq!(pages(&room.advance(80 * SECOND)), "");
+    assert_eq!(pages(&room.advance(HOUR)), "!mia");
+}
+
+#[test]
+fn failed_page_is_not_repeated_after_the_end_of_its_alert() {
+    for is_resolved in [true, false] {
+        let (mut room, report) = room_with_unreported_page();
+        room.handle(Input::Paged(PageReport { retry_after: Some(5 * SECOND), ..report }));
+        let alert = id_of(&mut room, "db1");
+        if is_resolved {
+            resolve(&mut room, "db1");
+        } else {
+            mark(&mut room, BOB, "acknowledged", &alert);
+        }
+        assert_eq!(pages(&room.advance(DAY)), "");
+    }
+}
+
+#[test]
+fn report_of_an_earlier_page_does_not_settle_a_later_one() {
+    let (mut room, earlier) = room_with_unreported_page();
+    room.reports_pages = false;
+    fire(&mut room, "db2");
+    room.advance(20 * SECOND);
+    room.handle(Input::Paged(earlier));
     room.restart();
-    assert_eq!(pushed(&room.advance(Duration::from_secs(1))), "");
-    change_site(&mut room, |site| site.blocklists = Some(Arc::default()));
-    assert_eq!(pushed(&room.advance(Duration::ZERO)), "bob lisa mia: fire");
+    assert!(pushed(&room.advance(Duration::ZERO)).contains("db2"));
+}
+
+#[test]
+fn jump_of_the_clock_neither_ends_nor_floods_the_pages() {
+    for origin in ORIGINS {
+        for (is_forwards, restarts) in [(true, true), (true, false), (false, true), (false, false)] {
+            let mut room = room_with(config());
+            let first = requests(&origin(&mut room))[0].due;
+            room.now.wall = if is_forwards { room.now.wall.plus(2 * DAY) } else { room.now.wall.minus(2 * DAY) };
+            if restarts {
+                room.restart();
+            }
+            let effects = room.advance(3 * HOUR + MINUTE);
+            let count = counts_for(&effects, "bob").len();
+            assert!((1..=6).contains(&count), "{count} pages, forwards: {is_forwards}, restart: {restarts}");
+            assert!(requests(&effects)[0].due > first);
+            assert_eq!(pages(&fire(&mut room, "db2").followed_by(room.advance(30 * SECOND))), ROOM_PAGE);
+        }
+    }
 }
 
 #[test]
@@ -69,39 +138,53 @@ fn repeat_has_the_current_text_and_recipients() {
     let effects = room.advance(4 * MINUTE);
     assert_eq!(pushed(&effects), "mia: smoke");
     assert_eq!(requests(&effects)[0].notification.id.as_deref(), Some(&*id));
-    block(&mut room, "mia", "alice@hq.lit");
-    assert_eq!(pushed(&room.advance(10 * MINUTE)), "");
-    assert!(!has_record(&room));
 }
 
 #[test]
-fn removal_expiry_and_disabling_push_end_the_repeats() {
-    let endings: [fn(&mut RoomHarness, &str); 7] = [
+fn reaction_to_any_version_acknowledges_and_a_correction_does_not_undo_it() {
+    for extra in [URGENT, ""] {
+        let (mut room, _) = paged_room(0);
+        write(&mut room, ALICE, "smoke", &(replace("fire") + extra));
+        let correction = newest_id(&room);
+        acknowledge(&mut room, BOB, &correction);
+        write(&mut room, ALICE, "steam", &(replace("fire") + extra));
+        assert_eq!(pushed(&room.advance(DAY)), "");
+    }
+}
+
+#[test]
+fn removal_and_disabling_push_end_the_repeats() {
+    let endings: [fn(&mut RoomHarness, &str); 6] = [
         |room, id| drop(room.send_message(ALICE, &retract(id))),
         |room, _| drop(room.send_message(ALICE, &retract("fire"))),
-        |room, id| {
-            let retract = format!("<retract xmlns='{}'/>", ns::RETRACT);
-            room.send_iq(ALICE, "set", &format!("<moderate xmlns='{}' id='{id}'>{retract}</moderate>", ns::MODERATE));
+        |room, _| {
+            write(room, ALICE, "smoke", &replace("fire"));
+            room.send_message(ALICE, &retract("smoke"));
         },
+        moderate,
         |room, _| drop(room.erase_user("alice@hq.lit")),
-        |room, _| {
-            let mut config = config();
-            config.retention.max_age = Some(MINUTE / 2);
-            room.declare(config);
-        },
         |room, _| change_site(room, |site| site.has_push = false),
-        |room, _| {
-            room.skip_to(room.now.mono + 2 * DAY);
-            room.restart();
-        },
     ];
     for (index, end) in endings.into_iter().enumerate() {
         for history in [0, 20] {
             let (mut room, id) = paged_room(history);
             end(&mut room, &id);
             assert_eq!(pushed(&room.advance(MINUTE)), "", "ending {index}, history {history}");
-            assert!(!has_record(&room), "ending {index}, history {history}");
+            assert!(!is_awake(&room), "ending {index}, history {history}");
+            assert!(!records_contain(&room, "fire"), "ending {index}, history {history}");
         }
+    }
+}
+
+#[test]
+fn expired_message_pages_without_its_text() {
+    for history in [0, 20] {
+        let (mut room, _) = paged_room(history);
+        let mut config = config();
+        config.retention.max_age = Some(MINUTE / 2);
+        room.declare(config);
+        assert_eq!(pushed(&room.advance(MINUTE)), "bob lisa mia: ");
+        assert_eq!(list(&mut room).rows[0].summary, "");
     }
 }
 
@@ -111,7 +194,7 @@ fn trimmed_message_is_not_confused_with_the_next_one() {
     let position = room.room.head();
     write(&mut room, ALICE, "news", "");
     room.trim_log(position);
-    assert_eq!(pushed(&room.advance(MINUTE)), "");
+    assert_eq!(pushed(&room.advance(MINUTE)), "bob lisa mia: ");
 }
 
 #[test]
@@ -125,65 +208,76 @@ fn erasure_during_the_read_discards_its_result() {
 }
 
 #[test]
-fn record_of_a_later_release_is_ignored() {
+fn unreadable_record_does_not_end_the_other_pages() {
     let (mut room, _) = paged_room(20);
-    room.commit(vec![Row::Record(RecordRow { key: "push 1".into(), body: vec![1] })]);
+    room.commit(vec![Row::Record(RecordRow { key: "alert 1".into(), body: vec![1] })]);
     room.restart();
     assert_eq!(pushed(&room.advance(MINUTE)), "bob lisa mia: fire");
 }
 
 #[test]
-fn first_late_message_notifies_at_once_and_the_others_share_its_repeats() {
+fn late_messages_all_page_and_share_their_reminders() {
     let mut room = room_with(config());
     join_remotely(&mut room, SAM);
     let effects: Effects = (0..100).map(|n| arrive_late(&mut room, SAM, &format!("fire {n}"), URGENT)).collect();
-    assert_eq!(pushed(&effects), "alice bob lisa mia: fire 0");
+    assert_eq!(counts_for(&effects, "bob").iter().sum::<u64>(), 100);
     acknowledge(&mut room, BOB, "fire 99");
-    let effects = room.advance(MINUTE);
-    assert_eq!(pushed(&effects), "alice lisa mia: fire 99; alice bob lisa mia: fire 98 (31)");
-    assert!(!requests(&effects)[0].notification.is_urgent);
-    let earlier = &requests(&effects)[1].earlier;
-    assert_eq!((earlier.len(), &*earlier[0].text, earlier[0].count), (30, "fire 97", 30));
-    assert_eq!(pushed(&post(&mut room, "siren", "flood", true)), "alice bob lisa mia: flood");
+    let counts = counts_for(&room.advance(2 * MINUTE), "bob");
+    assert!(counts.len() <= 2 && counts.iter().sum::<u64>() == 99, "{counts:?}");
 }
 
 #[test]
-fn other_messages_neither_use_up_nor_evict_the_repeats() {
-    let mut room = room_with(config());
-    join_remotely(&mut room, SAM);
-    arrive_late(&mut room, SAM, "fire", URGENT);
-    let key = format!("push {}", room.room.head().0);
-    for minute in 0..10 {
-        arrive_late(&mut room, SAM, &format!("smoke {minute}"), URGENT);
-        for n in 0..5 {
-            post(&mut room, "siren", &format!("flap {minute} {n}"), true);
-        }
-        room.advance(MINUTE);
+fn other_alerts_do_not_evict_an_urgent_message() {
+    let (mut room, _) = paged_room(0);
+    for n in 0..200 {
+        fire(&mut room, &format!("flap{n}"));
+        room.advance(SECOND);
     }
-    assert!(room.record_keys().contains(&key.into()));
+    let all = list(&mut room).all.concat();
+    mark(&mut room, BOB, "closed", &all);
+    assert_eq!(pushed(&room.advance(2 * MINUTE)), "bob lisa mia: fire");
 }
 
 #[test]
-fn shared_room_keeps_separate_records_for_overtaking_and_for_the_notification() {
+fn every_plain_post_of_an_urgent_webhook_pages() {
+    let mut room = room_with(config());
+    let effects: Effects = (0..31).map(|n| post(&mut room, "siren", &format!("down {n}"), true)).collect();
+    assert_eq!(counts_for(&effects, "bob").iter().sum::<u64>(), 31);
+}
+
+#[test]
+fn simultaneous_urgent_posts_to_a_replica_are_separate_alerts() {
+    let mut sites = three_sites(Some(OutagePolicy::Refuse), site_config, NOW.wall);
+    let webhook = config().clients.webhooks["siren"].clone();
+    sites.rooms[0].command(&RoomCommand::AddWebhook("siren".into(), webhook)).unwrap();
+    sites.act(0, |room| post(room, "siren", "fire", true).followed_by(post(room, "siren", "flood", true)));
+    for room in &sites.rooms {
+        assert_eq!(room.room.alert_counts().paging, 2);
+    }
+}
+
+#[test]
+fn site_that_is_cut_off_pages_for_its_own_message_after_a_restart() {
     let mut sites = two_sites();
-    sites.act(1, |room| room.join(BOB, "Bob").followed_by(room.join(ALICE, "Alice")));
-    sites.offline.insert(0);
-    sites.act(1, |room| write(room, ALICE, "fire", URGENT));
-    let room = &mut sites.rooms[1];
-    assert!(has_record(room) && room.record_keys().iter().any(|key| key.starts_with("urgent ")));
+    sites.act(HQ, |room| room.join(ALICE, "Alice"));
+    sites.offline.insert(SHIP);
+    sites.rooms[HQ].reports_pages = false;
+    sites.act(HQ, |room| write(room, ALICE, "fire", URGENT));
+    let room = &mut sites.rooms[HQ];
     room.restart();
-    assert_eq!(pushed(&room.advance(Duration::ZERO)), "bob: fire");
+    assert_eq!(pushed(&room.complete_reads().followed_by(room.advance(30 * SECOND))), "bob: fire");
 }
 
 #[test]
-fn history_of_a_first_join_notifies_only_if_it_is_recent() {
-    for (age, expected) in [(DAY / 2, "bob: fire"), (2 * DAY, "")] {
-        let mut sites = two_sites();
-        sites.act(0, |room| room.join(SAM, "Sam").followed_by(write(room, SAM, "fire", URGENT)));
+fn history_of_a_first_join_pages_only_if_it_is_recent() {
+    for (age, expected) in [(2 * DAY, "bob: fire"), (31 * DAY, "")] {
+        let mut sites = two_empty_sites();
+        sites.act(SHIP, |room| room.join(SAM, "Sam").followed_by(write(room, SAM, "fire", URGENT)));
         for room in &mut sites.rooms {
             room.skip_to(NOW.mono + age);
         }
-        assert_eq!(pushed(&sites.act(1, |room| room.join(BOB, "Bob"))), expected);
-        assert!(sites.rooms[1].log_contains("fire"));
+        let effects = sites.act(HQ, |room| room.join(BOB, "Bob"));
+        assert_eq!(pushed(&effects.followed_by(sites.rooms[HQ].advance(SECOND))), expected);
+        assert!(sites.rooms[HQ].log_contains("fire"));
     }
 }
