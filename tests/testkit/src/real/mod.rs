@@ -217,7 +217,14 @@ fn create_store(servers: &Servers, decl: &SiteDecl, transport: &Transport, dir: 
 
 async fn start_nodes(servers: &Servers, decl: &SiteDecl, dir: &Path) -> Result<Vec<NodeProcess>> {
     let (transport, nodes) = transport(servers, decl).await?;
-    let mut serve = Serve::new(&create_store(servers, decl, &transport, dir)?).text_log();
+    let mut decl = decl.clone();
+    // A peer without a trusted certificate needs `auth.mechanism: Dialback`.
+    if servers.dns.is_some() && (servers.unrelated_ca.is_some() || servers.world()?.ca().is_none()) {
+        for peer in &mut decl.allow_list {
+            peer.config.streams.proof = AuthMethod::Dialback;
+        }
+    }
+    let mut serve = Serve::new(&create_store(servers, &decl, &transport, dir)?).text_log();
     if servers.postgres.is_some() {
         serve = serve.flag("ttl", "3s");
     }
