@@ -8,7 +8,7 @@ import { buildTranscript } from "../src/state/transcript";
 import { parseEntry } from "../src/xmpp/entry";
 import * as ns from "../src/xmpp/ns";
 import { urgencyHeader } from "../src/xmpp/outgoing";
-import { groupchat, ROOM } from "./support";
+import { groupchat } from "./support";
 
 const entry = (id: string, nick: string, content: string) => ({
   ...parseEntry(parse(groupchat(id, nick, content)), 0),
@@ -36,6 +36,17 @@ test("an anonymous room awaits people by occupant id, and says nothing about an 
   );
 });
 
+test("only a check mark and a thumb acknowledge", () => {
+  const emojis = ["😱", "👎", "👀", "✅", "👍", "👍🏽", "👍\uFE0F"];
+  const reactions = emojis.map((emoji) => reaction(emoji, `by ${emoji}`, `<reaction>${emoji}</reaction>`));
+  assert.deepEqual(
+    buildTranscript([urgent(), ...reactions])
+      .flatMap(acknowledgementsOf)
+      .map(({ id }) => id),
+    emojis.slice(3),
+  );
+});
+
 test("reactions beyond the window are read page by page, and do not replace a newer one", async () => {
   const pages = [
     { entries: [], complete: false, last: "far" },
@@ -48,7 +59,7 @@ test("reactions beyond the window are read page by page, and do not replace a ne
     [urgent()],
   );
   history.receive(reaction("3", "carl", ""));
-  await Promise.all([history.loadAnswers(ROOM), history.loadAnswers(ROOM)]);
+  await Promise.all([history.loadAnswers(), history.loadAnswers()]);
   assert.deepEqual(cursors, [{ after: "u" }, { after: "far" }]);
   assert.deepEqual(
     history.messages.flatMap(acknowledgementsOf).map(({ nick }) => nick),

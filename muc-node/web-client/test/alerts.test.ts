@@ -1,75 +1,175 @@
-// A resolved alert no longer asks for an acknowledgement.
+// The client shows the room's set of alerts, and changes it through the outbox.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "ltx";
 import { History } from "../src/state/history";
-import { parseEntry } from "../src/xmpp/entry";
+import { isPage, parseEntry } from "../src/xmpp/entry";
+import { Failure } from "../src/xmpp/link";
 import * as ns from "../src/xmpp/ns";
 import { urgencyHeader } from "../src/xmpp/outgoing";
-import { groupchat, inRoom, ROOM } from "./support";
+import { attr, type Element } from "../src/xmpp/stanza";
+import { groupchat, inRoom, memory, ROOM, settle } from "./support";
 
-const page = groupchat("1", "hook", `<body>Down</body><firing xmlns='${ns.ALERTS}'/>${urgencyHeader().toString()}`);
-const resolution = (nick: string, id = "") =>
-  groupchat(`by-${nick}`, nick, `<body>Up</body><resolved xmlns='urn:warren:alerts:0' id='${id}'/>`);
+const URGENT = urgencyHeader().toString();
+const element = (name: string, attributes = "scope='s'") => `<${name} xmlns='${ns.ALERTS}' ${attributes}/>`;
+const page = groupchat("1", "hook", `<body>Down</body>${element("firing")}${URGENT}`);
 
-async function pagedRoom() {
-  const joined = await inRoom();
-  joined.room.history.atEnd = true;
-  joined.link.deliver(page);
-  return joined;
+/** The room's response, if its alerts are in these states. */
+function listing(query: Element, states: string[], attributes = "") {
+  const counts = ["paging", "acknowledged", "quiet"].map(
+    (one) => `${one}='${states.filter((it) => it === one).length}'`,
+  );
+  const rows = states.map((state, id) => `<alert id='${id}' state='${state}' ${attributes}/>`);
+  const shown = rows.slice(Number(attr(query, "offset"))).slice(0, Math.min(200, Number(attr(query, "max"))));
+  return `<alerts ${counts.join(" ")}>${shown.join("")}</alerts>`;
 }
 
-test("only its author's resolution ends the urgency of a message", async () => {
-  const { link, room } = await pagedRoom();
-  const message = () => room.history.messages.find(({ id }) => id === "1");
-  const state = () => [message()?.urgent, room.inbox.urgent.length, room.inbox.pinned?.id];
-  link.deliver(resolution("eve", message()?.senderId));
-  assert.deepEqual(state(), [true, 1, "1"]);
-  link.deliver(resolution("hook", message()?.senderId));
-  assert.deepEqual(state(), [undefined, 0, undefined]);
-  assert.deepEqual([room.isSettled("1"), room.isNotificationObsolete("1")], [true, true]);
+async function pagedRoom(states = ["paging"], backend = memory()) {
+  const joined = await inRoom(backend);
+  const { link, room } = joined;
+  const requests: Element[] = [];
+  link.respond = (query) => {
+    if (query.name !== "alerts") return `<unread>${states.length > 0 ? "<alerts/>" : ""}</unread>`;
+    requests.push(query);
+    return listing(query, states);
+  };
+  room.history.atEnd = true;
+  link.deliver(page);
+  await room.alerts.load();
+  return { ...joined, states, requests };
+}
+
+test("an alert stays urgent although its room is read, until a colleague acknowledges it", async () => {
+  const { link, client, room, states } = await pagedRoom();
+  room.unread.markRead(room.history.entries);
+  await room.clearInbox();
+  assert.deepEqual([client.urgentCount, client.inboxCount, room.isSettled("1")], [1, 0, false]);
+  states[0] = "acknowledged";
+  link.deliver(groupchat("2", "bob", element("acknowledged")));
+  assert.equal(room.isSettled("1"), false, "the list is outdated");
+  await room.alerts.load();
+  assert.deepEqual([client.urgentCount, room.alerts.open, room.isSettled("1")], [0, 1, true]);
+  assert.equal(room.isSettled("unknown", Date.now() + 1), false, "the page is newer than the list");
 });
 
-test("a count ends the urgency of a mention that has resolved while the client was offline", async () => {
-  const { link, room } = await pagedRoom();
-  link.respond = () => "<unread count='2' mentions='1'><item id='1' stamp='2026-01-01T00:00:00Z'/></unread>";
-  await room.unread.recount();
-  assert.deepEqual([room.inbox.has("1"), room.inbox.urgent.length, room.inbox.pinned], [true, 0, undefined]);
+test("a count reveals the alerts that have fired or ended while the client was offline", async () => {
+  const { link, client, room, states } = await pagedRoom([]);
+  for (const expected of [["paging", "quiet"], []]) {
+    client.onOffline();
+    states.splice(0, states.length, ...expected);
+    await Promise.all([room.enter(), link.acceptJoin()]);
+    await room.alerts.load();
+    assert.equal(room.alerts.open, expected.length);
+  }
 });
 
-test("a live resolution applies to a window that does not reach the end of the log", async () => {
-  const { link, room } = await pagedRoom();
-  room.history.atEnd = false;
-  link.deliver(resolution("hook", "sent-1"));
+test("a list stays outdated after a failure, and the next tick loads it", async () => {
+  const { link, client, room, states } = await pagedRoom([]);
+  const { respond } = link;
+  link.respond = () => {
+    throw new Failure("resource-constraint", "", true);
+  };
+  states.push("paging");
+  link.deliver(groupchat("2", "hook", element("firing")));
+  await room.alerts.load();
+  assert.equal(room.alerts.isOutdated, true);
+  link.respond = respond;
+  client.tick();
+  await settle();
+  await room.alerts.load();
+  assert.deepEqual([room.alerts.isOutdated, room.urgentCount], [false, 1]);
+});
+
+test("a storm causes one request, and further rows are read in pages", async () => {
+  const { link, room, requests } = await pagedRoom(Array<string>(500).fill("paging"));
+  for (let id = 2; id < 400; id++) link.deliver(groupchat(String(id), "hook", element("firing")));
+  await room.alerts.load();
+  assert.deepEqual([requests.length, room.unread.count, room.history.entries.length], [2, 1, 2]);
+  room.alerts.show(520);
+  await room.alerts.load();
+  assert.deepEqual([requests.length, room.alerts.listing.rows.length], [5, 500]);
+});
+
+test("an urgent message counts once, and not for its author", async () => {
+  for (const [author, expected] of [
+    ["bob", 1],
+    ["me", 0],
+  ] as const) {
+    const { link, client, room } = await inRoom();
+    link.respond = (query) => listing(query, ["paging"], `urgent='true' message='u' author='${author}'`);
+    link.deliver(groupchat("u", author, `<body>Fire</body>${URGENT}${element("urgent", "id='0'")}`));
+    await room.alerts.load();
+    assert.deepEqual([client.urgentCount, client.inboxCount], [expected, 0]);
+  }
+});
+
+test("a mark outlasts a reload while offline, and a refusal keeps it for the user", async () => {
+  const backend = memory();
+  const first = await pagedRoom(["paging"], backend);
+  first.client.onOffline();
+  first.room.send({ text: "", mark: { kind: "closed", scopes: ["a", "b"], label: "2 alerts" } });
+  assert.equal(first.room.outbox.marks.length, 1);
+
+  const { link, room } = await inRoom(backend);
+  const sent = link.sent.find((stanza) => stanza.getChild("closed", ns.ALERTS));
   assert.deepEqual(
-    room.history.messages.map(({ urgent, resolved }) => [urgent, resolved]),
-    [[undefined, true]],
+    sent?.getChildren("closed").map((mark) => attr(mark, "scope")),
+    ["a", "b"],
+  );
+  link.deliver(`<message type='error' from='${ROOM}' id='${attr(sent, "id")}'><error><forbidden/></error></message>`);
+  assert.deepEqual(
+    room.outbox.marks.map(({ held }) => held?.condition),
+    ["forbidden"],
   );
 });
 
-test("an old window searches the archive until it finds the resolution", async () => {
-  const entry = (stanza: string) => parseEntry(parse(stanza), 0);
-  const pages = [
-    { entries: [entry(groupchat("2", "hook", "<body>Not resolved</body>"))], complete: false, last: "2" },
-    { entries: [entry(resolution("hook", "sent-1"))], complete: false, last: "3" },
-    { entries: [], complete: true },
-  ];
-  const queries: unknown[] = [];
+test("a person outside the room follows the alert that names them", async ({ mock }) => {
+  const { link, client } = await inRoom();
+  const other = "other@rooms.example";
+  const states = ["paging"];
+  link.respond = (query) => {
+    const forwarded = `<forwarded>${page.replaceAll(ROOM, other)}</forwarded>`;
+    const result = `<result xmlns='${ns.MAM}' queryid='${attr(query, "queryid")}'>${forwarded}</result>`;
+    if (query.is("query", ns.MAM)) link.deliver(`<message from='${other}'>${result}</message>`);
+    return attr(query, "scope") === "s" ? listing(query, states) : "<empty/>";
+  };
+  await client.outsideMentions.receive(other, "1", false);
+  assert.deepEqual([client.urgentCount, client.inboxCount], [1, 0]);
+  states[0] = "resolved";
+  mock.timers.enable({ apis: ["Date"], now: Date.now() + 6000 });
+  client.tick();
+  await settle();
+  assert.deepEqual([client.urgentCount, client.outsideMentions.plain[0]?.alerts?.hasEnded], [0, true]);
+});
+
+test("a message about alerts that the room does not track is plain", () => {
+  const entry = (more: string) => parseEntry(parse(groupchat("1", "hook", `<body>Down</body>${URGENT}${more}`)), 0);
+  const untracked = entry(element("firing", ""));
+  assert.deepEqual([isPage(untracked), untracked.isCard], [false, undefined]);
+  assert.equal(isPage(entry(element("firing", "") + element("urgent", "id='0'"))), true);
+});
+
+test("hidden entries neither fill the window nor end a load", async () => {
+  const log = Array.from({ length: 2002 }, (_, id) =>
+    parseEntry(parse(groupchat(String(id), "hook", id % 1001 === 0 ? "<body>Down</body>" : element("firing"))), 0),
+  );
   const history = new History(
-    (cursor, _max, filter) =>
-      Promise.resolve(pages[queries.push([cursor, filter?.with]) - 1] ?? assert.fail("one query too many")),
+    async (cursor, max) => {
+      const isBackwards = "before" in cursor;
+      const range = isBackwards
+        ? log.slice(0, Number(cursor.before || log.length))
+        : log.slice(Number(cursor.after || -1) + 1);
+      return { entries: isBackwards ? range.slice(-max) : range.slice(0, max), complete: range.length <= max };
+    },
     () => {},
-    [entry(page)],
   );
-  await history.loadAnswers(ROOM);
-  const author = [`${ROOM}/hook`];
-  assert.deepEqual(queries, [
-    [{ after: "1" }, author],
-    [{ after: "2" }, author],
-    [{ after: "1" }, undefined],
-  ]);
-  assert.deepEqual(
-    history.messages.map(({ urgent, resolved }) => [urgent, resolved]),
-    [[undefined, true]],
-  );
+  const shown = () => history.messages.map(({ id }) => id);
+  await history.loadLatest();
+  assert.deepEqual(shown(), ["1001"]);
+  await history.loadOlder();
+  assert.deepEqual([shown(), history.atStart, history.atEnd, history.lastId], [["0", "1001"], true, true, "2001"]);
+  history.clear();
+  await history.loadAround("0");
+  await history.loadNewer();
+  assert.deepEqual(shown(), ["0", "1001"]);
 });

@@ -91,7 +91,7 @@ test("an urgent message notifies and counts like a mention", async () => {
   );
   const expected = { room: ROOM, message: "b", title: "Urgent · bob in lobby", text: "Fire", urgent: true };
   assert.deepEqual(alerts, [{ ...expected, styled: true, pushed: true }]);
-  assert.deepEqual([room.unread.mentions, room.inbox.pinned?.id], [1, "b"]);
+  assert.deepEqual([room.unread.mentions, room.inbox.has("b")], [1, true]);
 });
 
 test("an urgent message with @name wakes only that person", async () => {

@@ -104,7 +104,7 @@ test("a page for the user's account on another equal site names the user", async
     link.deliver(page(jid));
     await settle();
     assert.deepEqual(
-      alerts.map(({ named }) => named),
+      alerts.map(({ title }) => title.startsWith("Urgent for you") || undefined),
       [expected],
     );
   }

@@ -75,17 +75,15 @@ test("a retraction removes a mention only if it comes from the author or the roo
   assert.deepEqual([pending(room), room.inbox.unseen.size], [[], 0]);
 });
 
-test("an urgent message outlasts many mentions, and keeps its bar until the user reacts", async () => {
+test("an urgent message outlasts many mentions, and leaves when the user reacts", async () => {
   const { link, room } = await inRoom();
   link.deliver(groupchat("fire", "bob", `<body>Fire</body>${urgencyHeader().toString()}`));
   for (let id = 0; id < 60; id++) link.deliver(mention(String(id)));
   assert.deepEqual([room.inbox.count, pending(room).length, pending(room)[0]], [61, 51, "fire"]);
-  room.inbox.see("fire");
-  assert.deepEqual([room.inbox.urgent, room.inbox.pinned?.id], [[], "fire"]);
   link.deliver(
     groupchat("ack", "me", `<reactions xmlns='${ns.REACTIONS}' id='fire'><reaction>👍</reaction></reactions>`),
   );
-  assert.equal(room.inbox.pinned, undefined);
+  assert.equal(room.inbox.has("fire"), false);
 });
 
 test("deep counts cover each message once", async () => {

@@ -48,13 +48,18 @@ test("an urgent message from a lost connection passes do not disturb, once", asy
   const messages: unknown[] = [];
   client.onAlert = ({ message }) => messages.push(message);
   client.preferences.dnd = true;
-  link.respond = () => "<unread count='1' mentions='1'><item id='u' urgent='true'/></unread>";
+  link.respond = ({ name }) =>
+    name === "alerts"
+      ? "<alerts paging='1'><alert id='a' state='paging' urgent='true' author='bob' message='u'/></alerts>"
+      : "<unread count='1' mentions='1'><alerts paging='1'/><item id='u' urgent='true'/></unread>";
   for (let round = 0; round < 2; round++) {
     client.onOffline();
     await Promise.all([room.enter(), link.acceptJoin()]);
+    await room.alerts.load();
+    await settle();
   }
   assert.deepEqual(messages, ["u"]);
-  assert.equal(room.isNotificationObsolete("u", 0), false);
+  assert.equal(room.isSettled("u", 0), false);
 });
 
 test("a read room closes an earlier push, but not one that precedes its message", async () => {
@@ -75,6 +80,11 @@ test("a backlog has one notification, and user text is not a template", () => {
   const alert = wordAlert(summary, t.alerts);
   assert.deepEqual([alert.title, alert.text], ["$& in {text}", "12 new messages. The latest: {count}"]);
   assert.deepEqual(notificationOptions(alert).data, { room: ROOM, message: "m" });
+});
+
+test("a combined page has the text of its first alert", () => {
+  const summary = { room: ROOM, author: "Monitor", text: "DiskFull: {others}", urgent: true, count: 31 };
+  assert.equal(wordAlert(summary, t.alerts).text, "DiskFull: {others} (and 30 more)");
 });
 
 /** The browser starts with a subscription for the key `-_8`. Returns what happens to it. */

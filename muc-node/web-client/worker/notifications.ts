@@ -19,7 +19,7 @@ export async function showPush(payload: MessageSummary | { test?: true; expired?
   }
 
   const alert = wordAlert(payload, new Map(Object.entries(texts)));
-  const options = { ...notificationOptions(alert), renotify: (payload.attempt ?? 1) > 1 };
+  const options = { ...notificationOptions(alert), renotify: !!payload.alert || (payload.attempt ?? 1) > 1 };
   for (const shown of await registration.getNotifications({ tag: options.tag })) {
     // Only a tab knows the route to a private message that is not stored.
     options.data = shown.data as typeof options.data;

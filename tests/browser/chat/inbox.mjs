@@ -34,24 +34,38 @@ test("a mention stays marked on every device until it has been on the screen", a
   await laptop.waitForMessage("Sensor 399");
   const phone = await device("carol");
   await phone.page.goto(INBOX);
-  await waitForMarks(phone, "1 urgent message", "1 mention");
+  await waitForMarks(phone, "1 urgent", "1 mention");
   await laptop.page.reload();
-  await laptop.waitFor(".urgent-bar", "The brake has failed");
-  await waitForMarks(laptop, "1 urgent message", "1 mention");
+  await laptop.waitFor(".panel .alert[data-state=paging]", "Oscar");
+  await waitForMarks(laptop, "1 urgent", "1 mention");
   await laptop.waitFor("title", "(2)");
 
   await laptop.press(".next-mention");
   await laptop.waitFor("article:focus", "check the winch");
-  await waitForMarks(phone, "1 urgent message");
+  await waitForMarks(phone, "1 urgent");
   await laptop.chord("Control", "j");
   await laptop.waitFor("article:focus", "The brake has failed");
+  // Reading does not end an urgent message.
+  await laptop.waitForNo(".next-mention");
+  await waitForMarks(phone, "1 urgent");
+  await laptop.press("article .acknowledge");
+  await phone.waitFor(".inbox", "You are up to date");
+  await laptop.press("article .withdraw");
+  await waitForMarks(phone, "1 urgent");
+  await phone.press(".inbox .close");
+  await phone.submitDialog();
   await phone.waitFor(".inbox", "You are up to date");
 
-  await laptop.act("The brake has failed", "Mark as unread");
-  for (const user of [phone, laptop]) await waitForMarks(user, "1 urgent message", "401 unread");
-  await laptop.waitFor(".divider.new + article", "The brake has failed");
+  await post(oscar, room, "@carol, is it repaired?", "");
+  await oscar.say(room, ...reports(40));
+  await laptop.press(".jump");
+  await laptop.press(".next-mention");
+  await waitForMarks(phone);
+  await laptop.act("is it repaired", "Mark as unread");
+  for (const user of [phone, laptop]) await waitForMarks(user, "1 mention", "41 unread");
+  await laptop.waitFor(".divider.new + article", "is it repaired");
   await phone.press("button", "Clear the inbox");
-  await waitForMarks(laptop, "401 unread");
+  await waitForMarks(laptop, "41 unread");
 });
 
 test("the inbox lists what concerns the user, follows edits and deletions, and works with the keyboard", async () => {
@@ -91,8 +105,8 @@ test("the inbox lists what concerns the user, follows edits and deletions, and w
 
   await maya.page.reload();
   const expected = ["The brake", "Do you have", "at ten", "Almost"];
-  for (const text of expected) await maya.waitFor(".result", text);
-  const rows = await maya.texts(".result");
+  for (const text of expected) await maya.waitFor(".alert, .result", text);
+  const rows = await maya.texts(".alert, .result");
   assert.deepEqual(
     rows.map((row) => expected.find((text) => row?.includes(text))),
     expected,
@@ -127,14 +141,15 @@ test("the inbox lists what concerns the user, follows edits and deletions, and w
   await oscar.join(team, "Oscar");
   await post(oscar, team, "Smoke in the hold", URGENT);
   await maya.waitForMessage("Smoke");
-  await waitForMarks(maya, "1 urgent message", "1 urgent message");
+  await oscar.say(team, "@Maya Lindqvist are you there?");
+  await waitForMarks(maya, "1 urgent", "1 urgent", "1 mention");
   await maya.page.keyboard.press("Shift");
-  await waitForMarks(maya, "1 urgent message");
+  await waitForMarks(maya, "1 urgent", "1 urgent");
 
   await oscar.say(team, ...reports(60));
   await maya.waitForMessage("Sensor 59");
   for (let round = 0; round < 2; round++) {
-    await maya.press(".urgent-bar a");
+    await maya.press(".panel .name");
     await maya.press(".jump");
     await maya.waitForNo(".jump");
   }

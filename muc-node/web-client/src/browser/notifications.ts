@@ -61,9 +61,9 @@ export async function closeSeenNotifications({ rooms }: Client) {
     if (!route.room) continue;
     const { timestamp } = notification as { timestamp?: number };
     const room = rooms.get(route.room);
-    const { message, named } = route;
-    // A page for the user repeats although its message has been seen.
-    if (message && named && !isInView(route) && !room?.isSettled(message)) continue;
-    if (message ? room?.isNotificationObsolete(message, timestamp) : isInView(route)) notification.close();
+    const { message, urgent } = route;
+    const isSeen = message ? room?.isNotificationObsolete(message, timestamp) : isInView(route);
+    // A page repeats although its message has been seen, so only the open room takes the place of its notification.
+    if (urgent ? room?.isSettled(message, timestamp) || (isSeen && isInView(route)) : isSeen) notification.close();
   }
 }

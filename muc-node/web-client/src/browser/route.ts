@@ -7,8 +7,8 @@ export interface Route {
   /** The other person of a private chat. */
   person?: string;
   page?: string;
-  /** The notification of the message is a page that names the user. */
-  named?: string;
+  /** The notification that leads here is a page. */
+  urgent?: string;
   // The criteria of a search.
   text?: string;
   within?: string;

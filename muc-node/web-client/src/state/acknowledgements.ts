@@ -1,9 +1,14 @@
-// Who has acknowledged an urgent message. Only a reaction counts, and never a read position.
+// Who has acknowledged an urgent message. Only ✅ and 👍 count, and never a read position.
 import type { Entry, Mention } from "../xmpp/entry";
 import type { Message } from "./transcript";
 
+export const ACKNOWLEDGEMENT = "✅";
+
+/** A skin tone or a variation selector may follow. */
+export const isAcknowledgement = (emoji: string) => /^[✅👍]/u.test(emoji);
+
 export const acknowledgementsOf = ({ reactions, author }: Message) =>
-  [...reactions.values()].filter((reaction) => reaction.emojis?.length && reaction.author !== author);
+  [...reactions.values()].filter((reaction) => reaction.emojis?.some(isAcknowledgement) && reaction.author !== author);
 
 /**
  * The mentions of the people who have not acknowledged the message. An anonymous room repeats a mentioned address, but

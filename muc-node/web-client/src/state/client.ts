@@ -24,6 +24,8 @@ const ROOMS_KEY = "rooms";
 /** Older preferences are read again before a notification, because another device may have changed them. */
 const MAX_PREFERENCES_AGE_MS = 10_000;
 
+export const sum = (counts: number[]) => counts.reduce((total, count) => total + count, 0);
+
 export class Client implements Context {
   readonly rooms = new Map<string, Room>();
   readonly blocklist = new Blocklist(this);
@@ -69,16 +71,16 @@ export class Client implements Context {
     );
   }
 
-  get hasUrgent() {
-    const rooms = [...this.rooms.values()];
-    return (
-      rooms.some((room) => room.inbox.urgent.length > 0) || this.outsideMentions.all.some((it) => it.entry?.urgent)
-    );
+  /** The number of alerts and urgent messages that await the user's acknowledgement. */
+  get urgentCount() {
+    const outside = this.outsideMentions.open.map(({ alerts }) => alerts.listing.paging);
+    return sum([...outside, ...[...this.rooms.values()].map((room) => room.urgentCount)]);
   }
 
+  /** The number of unread messages that address the user. */
   get inboxCount() {
-    const counts = [this.outsideMentions.all.length, ...[...this.rooms.values()].map((room) => room.addressed)];
-    return [...counts, ...this.privateChats.all.map((chat) => chat.unread)].reduce((sum, count) => sum + count, 0);
+    const counts = [this.outsideMentions.plain.length, ...[...this.rooms.values()].map((room) => room.addressed)];
+    return sum([...counts, ...this.privateChats.all.map((chat) => chat.unread)]);
   }
 
   changed() {
@@ -145,7 +147,7 @@ export class Client implements Context {
 
   /** Retries what is due, publishes read positions and writes the cache. */
   tick() {
-    if (this.connected) this.rooms.forEach((room) => room.tick());
+    if (this.connected) for (const part of [this.outsideMentions, ...this.rooms.values()]) part.tick();
     if (!this.#unsaved) return;
     this.#unsaved = false;
     this.store.set(

@@ -1,6 +1,6 @@
 // A bounded window onto a room's log, in the log's order and without gaps.
-import { type Cursor, type Page, reactionsTo, resolutionsBy } from "../xmpp/archive";
-import type { Entry } from "../xmpp/entry";
+import { type Cursor, type Page, reactionsTo } from "../xmpp/archive";
+import { type Entry, isPage } from "../xmpp/entry";
 import type { Values } from "../xmpp/forms";
 import { failedWith } from "../xmpp/link";
 import { buildTranscript, isAmendment, type Message, removedContent, scrub } from "./transcript";
@@ -11,12 +11,20 @@ const MAX_LATER_AMENDMENTS = 5000;
 const FIRST_PAGE_ENTRIES = 30;
 const PAGE_ENTRIES = 100;
 const MAX_REACTION_TARGETS = 50;
-const MAX_RESOLUTION_PAGES = 10;
 
 /** The entries of `candidates` that are not in `known`. */
 function without(candidates: Entry[], known: Entry[]) {
   const ids = new Set(known.map((entry) => entry.id));
   return candidates.filter((entry) => !ids.has(entry.id));
+}
+
+/** A storm of alerts has hundreds of such entries. */
+const isHidden = ({ kind }: Entry) => kind === "other";
+
+/** Hidden entries take no room in the window, except as the cursors at its ends. */
+function withoutHidden(entries: Entry[]) {
+  const ends = [entries.find(({ stored }) => stored), entries.findLast(({ stored }) => stored)];
+  return entries.filter((entry) => !isHidden(entry) || ends.includes(entry));
 }
 
 /** Whether the room has inserted messages before this entry, so that an earlier window may have gaps. */
@@ -103,7 +111,7 @@ export class History {
   loadOlder() {
     return this.#load(async () => {
       if (!this.firstId) return this.#readLatest();
-      const page = await this.read({ before: this.firstId }, PAGE_ENTRIES);
+      const page = await this.#readPastHidden({ before: this.firstId }, PAGE_ENTRIES);
       this.atStart = page.complete;
       this.#fit([...without(page.entries, this.#entries), ...this.#entries], "oldest");
     });
@@ -122,7 +130,7 @@ export class History {
     return this.#load(async () => {
       if (this.has(id)) return;
       const older = await this.read({ before: id }, FIRST_PAGE_ENTRIES);
-      const newer = await this.read({ after: older.entries.at(-1)?.id ?? "" }, PAGE_ENTRIES);
+      const newer = await this.#readPastHidden({ after: older.entries.at(-1)?.id ?? "" }, PAGE_ENTRIES);
       this.atStart = older.complete;
       this.#mayPredateRecovery = false;
       this.withReactions.clear();
@@ -134,30 +142,16 @@ export class History {
   }
 
   /** Whether acknowledgements of the message may lie beyond the window. */
-  lacksReactions({ id, urgent }: Entry) {
-    return !!urgent && !this.atEnd && !this.withReactions.has(id);
+  lacksReactions(message: Entry) {
+    return isPage(message) && !this.atEnd && !this.withReactions.has(message.id);
   }
 
-  /** Reads the resolutions and the reactions that lie beyond the window. `room` is the room's address. */
-  loadAnswers(room: string) {
+  /** Reads the reactions that lie beyond the window. */
+  loadAnswers() {
     return this.#load(async () => {
-      const messages = this.messages.filter((message) => this.lacksReactions(message));
-      const webhooks = new Set(messages.filter(({ firing }) => firing).map(({ nick }) => nick));
-      for (const nick of webhooks) await this.#readResolutions(room, nick);
-      const ids = messages.flatMap(({ versions }) => versions);
+      const ids = this.messages.filter((message) => this.lacksReactions(message)).flatMap(({ versions }) => versions);
       while (ids.length > 0) await this.#readReactions(ids.splice(0, MAX_REACTION_TARGETS));
     });
-  }
-
-  async #readResolutions(room: string, nick: string) {
-    const isFiring = (message: Message) => message.urgent && message.firing && message.nick === nick;
-    let after = this.lastId;
-    for (let pages = 0; after && pages < MAX_RESOLUTION_PAGES && this.messages.some(isFiring); pages++) {
-      const page = await this.read({ after }, FIRST_PAGE_ENTRIES, resolutionsBy(`${room}/${nick}`));
-      const found = page.entries.filter(({ resolves }) => resolves);
-      this.#update(this.#entries, [...this.#later, ...without(found, this.#later)]);
-      after = page.complete ? undefined : page.last;
-    }
   }
 
   async #readReactions(ids: string[]) {
@@ -193,15 +187,29 @@ export class History {
     return result;
   }
 
+  /** Continues in the cursor's direction until the page has something to show. */
+  async #readPastHidden(cursor: Cursor, max: number) {
+    let { entries, complete } = await this.read(cursor, max);
+    while (!complete && entries.length > 0 && entries.every(isHidden)) {
+      const isBackwards = "before" in cursor;
+      const edge = entries.at(isBackwards ? 0 : -1)?.id ?? "";
+      const next = await this.read(isBackwards ? { before: edge } : { after: edge }, PAGE_ENTRIES);
+      complete = next.complete;
+      if (next.entries.length === 0) break;
+      entries = withoutHidden(isBackwards ? [...next.entries, ...entries] : [...entries, ...next.entries]);
+    }
+    return { entries, complete };
+  }
+
   async #readNewer() {
     if (this.atEnd) return;
-    const page = await this.read({ after: this.lastId ?? "" }, PAGE_ENTRIES);
+    const page = await this.#readPastHidden({ after: this.lastId ?? "" }, PAGE_ENTRIES);
     if (this.#mayPredateRecovery && page.entries.some(followsRecovery)) await this.#readLatest();
     else this.#extend(page);
   }
 
   async #readLatest() {
-    const page = await this.read({ before: "" }, FIRST_PAGE_ENTRIES);
+    const page = await this.#readPastHidden({ before: "" }, FIRST_PAGE_ENTRIES);
     this.atStart = page.complete;
     this.#update([], []);
     this.#extend({ entries: page.entries, complete: true });
@@ -229,7 +237,8 @@ export class History {
     this.#fit(all, keep);
   }
 
-  #fit(entries: Entry[], keep: "oldest" | "newest") {
+  #fit(all: Entry[], keep: "oldest" | "newest") {
+    const entries = withoutHidden(all);
     let later = this.#later;
     if (entries.length > MAX_WINDOW_ENTRIES && keep === "newest") {
       entries.splice(0, entries.length - MAX_WINDOW_ENTRIES);

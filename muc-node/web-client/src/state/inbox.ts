@@ -1,6 +1,6 @@
 // A room's mentions and urgent messages that have not been on the screen.
 import { readArchive } from "../xmpp/archive";
-import type { Entry } from "../xmpp/entry";
+import { type Entry, isUrgentMessage } from "../xmpp/entry";
 import { failedWith, ignoreFailure } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
 import type { Count, InboxItem, ReadState } from "../xmpp/unread";
@@ -23,8 +23,6 @@ export class Inbox {
   unlisted = 0;
   /** Oldest first. */
   #items: Item[];
-  /** The newest live urgent message. It keeps its bar, because a backlog can push it off the screen at once. */
-  #pinned = "";
 
   constructor(
     private readonly room: Room,
@@ -39,15 +37,6 @@ export class Inbox {
 
   get count() {
     return this.pending.length + this.unlisted;
-  }
-
-  get urgent() {
-    return this.pending.filter((item) => item.urgent);
-  }
-
-  /** The message for the room's bar. */
-  get pinned() {
-    return this.urgent.at(-1) ?? this.#find(this.#pinned);
   }
 
   /** The ids that a count must check. */
@@ -87,31 +76,21 @@ export class Inbox {
         [itemId, known.senderId, known.originId, known.target].includes(target),
     );
     if (kind === "reaction") {
-      if (this.room.isOwn(entry) && entry.emojis?.length) this.dismiss(target);
+      if (this.room.isOwn(entry) && entry.emojis?.length) this.see(target);
     } else if (kind === "retraction") {
       this.#remove(entry.author ? (amended?.id ?? "") : target);
     } else if (kind === "correction" && amended) {
       this.#setVersion(amended, id);
       amended.entry = entry;
     } else if (this.room.weigh(entry) === "mention" && !this.#find(id)) {
-      this.#items.push({ id, at, urgent: !!entry.urgent, version: "", read: false, entry });
-      if (entry.urgent) this.#pinned = id;
+      this.#items.push({ id, at, urgent: isUrgentMessage(entry), version: "", read: false, entry });
       this.#prune();
     }
-    if (entry.resolves) return this.#resolve(entry);
     if (kind !== "retraction" && kind !== "correction") return false;
     // With the texts, further amendments need no count.
     void this.load(this.#items);
     const mayHaveLostMention = kind === "correction" && !!amended && !amended.urgent;
     return mayHaveLostMention || this.#items.some((item) => !item.entry);
-  }
-
-  /** Returns whether the resolution may concern an item that is not loaded. */
-  #resolve({ author, resolves = [] }: Entry) {
-    for (const { id, entry } of this.#items) {
-      if (entry?.author === author && resolves.includes(entry.senderId)) this.dismiss(id);
-    }
-    return this.urgent.some((item) => !item.entry);
   }
 
   /** Applies the counts that checked `known`. */
@@ -125,7 +104,6 @@ export class Inbox {
       item.read = found.read || position === "moved";
       item.at = found.at;
       item.urgent = found.urgent;
-      if (!item.urgent && item.id === this.#pinned) this.#pinned = "";
       item.requested = false;
       this.#setVersion(item, found.version || this.unseen.get(item.id) || item.version);
     }
@@ -160,13 +138,6 @@ export class Inbox {
     if (!item || !this.#isPending(item)) return;
     this.unseen.delete(id);
     if (!item.read) this.seen = new Set([...this.seen, id].slice(-MAX_MARKS));
-    this.#prune();
-  }
-
-  /** Like `see`, and also closes the bar. */
-  dismiss(id: string) {
-    if (id === this.#pinned) this.#pinned = "";
-    this.see(id);
     this.#prune();
   }
 
@@ -209,7 +180,7 @@ export class Inbox {
   }
 
   #prune() {
-    this.#items = this.#items.filter((item) => this.#isPending(item) || item.id === this.#pinned);
+    this.#items = this.#items.filter((item) => this.#isPending(item));
     for (const urgent of [false, true]) {
       for (const { id, read } of this.pending.filter((item) => item.urgent === urgent).slice(0, -MAX_ITEMS)) {
         this.#remove(id);

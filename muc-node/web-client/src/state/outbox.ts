@@ -1,8 +1,9 @@
-// The messages, reactions and deletions that a room has not yet confirmed. A repeat has the same `origin-id`, so the
-// room stores it once.
+// The messages, reactions, deletions and marks that a room has not yet confirmed. A repeat has the same `origin-id`, so
+// the room stores it once.
 import type { Failure } from "../xmpp/link";
 import { type Draft, draftContent, message } from "../xmpp/outgoing";
 import { newId } from "../xmpp/stanza";
+import { ACKNOWLEDGEMENT } from "./acknowledgements";
 import type { Context } from "./context";
 import { OUTBOX_PREFIX } from "./store";
 
@@ -38,12 +39,17 @@ export class Outbox {
     this.items.sort((a, b) => a.queuedAt - b.queuedAt);
   }
 
-  /** The items to show. A reaction or a deletion normally takes effect so soon that its row would only flicker. */
+  /** The items to show. A reaction, a deletion or a mark normally takes effect so soon that its row would only flicker. */
   get noticeable() {
     return this.items.filter(
       ({ id, draft, held }) =>
-        !(draft.reaction || draft.retracts) || held || !this.#sentAt.has(id) || this.#overdue.has(id),
+        !(draft.reaction || draft.retracts || draft.mark) || held || !this.#sentAt.has(id) || this.#overdue.has(id),
     );
+  }
+
+  /** The noticeable items that acknowledge or close alerts. */
+  get marks() {
+    return this.noticeable.filter(({ draft }) => draft.mark ?? draft.reaction?.emojis.includes(ACKNOWLEDGEMENT));
   }
 
   reactionTo(id: string) {

@@ -10,25 +10,48 @@ import { Failure, ignoreFailure } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
 import { localpart } from "../xmpp/stanza";
 import { parseReadState, publishReadState, type ReadState } from "../xmpp/unread";
+import { AlertList } from "./alert-list";
 import { alertOf } from "./alerts";
 import type { Context } from "./context";
 import { labelOf } from "./people";
 
 /** Any user can create rooms, and their read states count towards the account's limit. The oldest mention makes way. */
 const MAX_MENTIONS = 50;
+/** A room sends no changes to a person outside it. */
+const ALERTS_INTERVAL_MS = 5000;
 
 export interface OutsideMention {
   room: string;
   id: string;
   roomName?: string;
   entry?: Entry;
+  /** The alerts of the message. */
+  alerts?: AlertList;
 }
+
+const isOpen = (mention: OutsideMention): mention is OutsideMention & { alerts: AlertList } => !!mention.alerts?.open;
 
 export class OutsideMentions {
   /** Oldest first. */
   all: OutsideMention[] = [];
 
   constructor(private readonly context: Context) {}
+
+  /** The mentions in open alerts. Reading does not dismiss them. */
+  get open() {
+    return this.all.filter(isOpen);
+  }
+
+  get plain() {
+    return this.all.filter((mention) => !isOpen(mention));
+  }
+
+  tick() {
+    for (const { alerts } of this.all) {
+      if (alerts?.isOutdated) void alerts.load();
+      else if (alerts?.open && Date.now() - alerts.checkedAt > ALERTS_INTERVAL_MS) void alerts.refresh();
+    }
+  }
 
   /** Takes the stored state of a room. Only a room that the user has never read has a state without a position. */
   adopt(room: string, { position, unseen }: ReadState) {
@@ -93,6 +116,10 @@ export class OutsideMentions {
       ]);
       mention.roomName = info.name || localpart(room);
       mention.entry = entries.find((entry) => entry.id === id && !entry.removal);
+      if (mention.entry?.scope) {
+        mention.alerts = new AlertList(this.context, room, mention.entry.scope);
+        await mention.alerts.refresh();
+      }
     } catch (error) {
       // The next connection tries again.
       if (error instanceof Failure && error.temporary) return;

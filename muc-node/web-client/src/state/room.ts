@@ -4,9 +4,10 @@ import { proseOf } from "../text/prose";
 import { foldCase, hasPhrase } from "../text/words";
 import type { Bookmark } from "../xmpp/account";
 import { ping, submitForm } from "../xmpp/administration";
+import { type AlertRow, type Listing, parseListing } from "../xmpp/alerts";
 import { readArchive } from "../xmpp/archive";
 import { fetchRoomInfo, fetchSites, type RoomInfo, type Site } from "../xmpp/discovery";
-import { type Entry, type Mention, parseEntry } from "../xmpp/entry";
+import { type Entry, isUrgentMessage, type Mention, parseEntry } from "../xmpp/entry";
 import type { Values } from "../xmpp/forms";
 import { failedWith, Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link";
 import * as ns from "../xmpp/ns";
@@ -15,11 +16,12 @@ import type { Person } from "../xmpp/people";
 import { statusCodes } from "../xmpp/presence";
 import { attr, domain, type Element, localpart } from "../xmpp/stanza";
 import type { InboxItem } from "../xmpp/unread";
+import { AlertList } from "./alert-list";
 import { alertOf } from "./alerts";
 import type { Context } from "./context";
 import { Delivery } from "./delivery";
 import { isSamePerson, otherEqualSites } from "./equal-sites";
-import { followsRecovery, History } from "./history";
+import { followsRecovery, History, MAX_WINDOW_ENTRIES } from "./history";
 import { Inbox, type Item } from "./inbox";
 import { Mentions } from "./mentions";
 import { Members } from "./members";
@@ -27,7 +29,7 @@ import { Occupancy } from "./occupancy";
 import { Outbox } from "./outbox";
 import { isGuest, isRemote, joinTags, labelOf } from "./people";
 import { CACHE_PREFIX } from "./store";
-import type { Message } from "./transcript";
+import { isAmendment } from "./transcript";
 import { Typing } from "./typing";
 import { type Scanned, Unread, type Weight } from "./unread";
 import { Uploads } from "./uploads";
@@ -54,6 +56,7 @@ export class Room {
   readonly history: History;
   readonly unread: Unread;
   readonly inbox: Inbox;
+  readonly alerts: AlertList;
   readonly outbox: Outbox;
   readonly uploads: Uploads;
   readonly delivery: Delivery;
@@ -73,6 +76,8 @@ export class Room {
   ownId?: string;
   /** A message has put this conversation into the list, and may precede the join. */
   alertsOnEntry = false;
+  /** The alerts of the messages that have been shown, by scope. */
+  readonly #cards = new Map<string, AlertList>();
   #needsRecount = false;
   #saved = "";
   #enteredAt = 0;
@@ -98,6 +103,7 @@ export class Room {
     this.unread.count = cached?.count ?? 0;
     this.unread.scanned = cached?.scanned;
     this.inbox = new Inbox(this, cached?.inbox);
+    this.alerts = new AlertList(context, jid);
     this.outbox = new Outbox(context, jid);
     this.uploads = new Uploads(context, this);
     this.delivery = new Delivery(context, jid);
@@ -131,9 +137,43 @@ export class Room {
     return partner && [...this.occupancy.occupants.values()].find(({ jid }) => jid === partner.jid);
   }
 
-  /** The number of unread messages that address the user. */
+  /** The number of unread messages that address the user, apart from `listed`. */
   get addressed() {
-    return Math.max(this.partner ? this.unread.count : 0, this.inbox.count);
+    return Math.max(this.partner ? this.unread.count : 0, this.inbox.count) - this.listed.length;
+  }
+
+  /** The messages of the inbox for which the list of alerts stands. */
+  get listed() {
+    const { rows } = this.alerts.listing;
+    return this.inbox.pending.filter(({ id }) => rows.some(({ message }) => message === id));
+  }
+
+  /** The number of alerts and urgent messages that await the user's acknowledgement. */
+  get urgentCount() {
+    const { paging, rows } = this.alerts.listing;
+    return paging - rows.filter((row) => row.state === "paging" && !this.#awaitsUser(row)).length;
+  }
+
+  #awaitsUser({ state, urgent, author, hasOwnAcknowledgement }: AlertRow) {
+    return state === "paging" && !hasOwnAcknowledgement && !(urgent && author === this.nick);
+  }
+
+  alertsIn(scope: string) {
+    if (this.#cards.size > 2 * MAX_WINDOW_ENTRIES) this.#cards.clear();
+    const list = this.#cards.get(scope) ?? new AlertList(this.context, this.jid, scope);
+    this.#cards.set(scope, list);
+    return list;
+  }
+
+  /** The loaded message that has a version with this id. */
+  messageOf(id: string) {
+    return this.history.messages.find(({ versions }) => versions.includes(id));
+  }
+
+  /** Includes a change that is still in the outbox. */
+  ownReactions(id: string) {
+    const reaction = this.outbox.reactionTo(id)?.draft.reaction ?? this.messageOf(id)?.reactions.get(this.ownId ?? "");
+    return reaction?.emojis ?? [];
   }
 
   get name() {
@@ -185,7 +225,7 @@ export class Room {
       if (!history.atEnd) await history.loadLatest();
       unread.markRead(history.entries);
     }
-    for (const { id } of pending) inbox.dismiss(id);
+    for (const { id } of pending) inbox.see(id);
   }
 
   get hasUnsent() {
@@ -217,7 +257,9 @@ export class Room {
     if (entry.kind !== "text") return own?.some(({ repeated }) => !repeated) ? "mention" : "none";
     // Few messages have the word at all, and that test needs no parser.
     const hasWord = (word: string) => hasPhrase(entry.text, word) && hasPhrase(proseOf(entry), word);
-    return own?.length || entry.urgent || this.context.preferences.words.some(hasWord) ? "mention" : "message";
+    return own?.length || isUrgentMessage(entry) || this.context.preferences.words.some(hasWord)
+      ? "mention"
+      : "message";
   }
 
   #namesUser({ jid, id }: Mention) {
@@ -229,10 +271,11 @@ export class Room {
     return a === b || (!!this.isOnEqualSites && isSamePerson(this.context.account, a, b));
   }
 
-  /** Whether the user has acknowledged a page, or it is no longer urgent. False if the message is not loaded. */
-  isSettled(id: string) {
-    const message = this.history.messages.find(({ versions }) => versions.includes(id));
-    return !!message && (!message.urgent || !!message.reactions.get(this.ownId ?? "")?.emojis?.length);
+  /** Whether nothing pages the user any more, by a list that is newer than the page. */
+  isSettled(id = "", shownAt = Infinity) {
+    const { alerts } = this;
+    const isCovered = shownAt < Math.max(alerts.checkedAt, this.#enteredAt) || this.history.has(id);
+    return this.state === "ready" && isCovered && !alerts.isOutdated && this.urgentCount === 0;
   }
 
   /** The user name or the site of a mentioned person whose name another person has too. */
@@ -264,7 +307,7 @@ export class Room {
     this.refusal = undefined;
     // After a lost connection, the user must hear of what a notification would have announced.
     const known = this.occupancy.self ? this.#notifiable : Infinity;
-    const knownUrgent = this.occupancy.self && this.inbox.urgent.map(({ id }) => id);
+    const knownAlerts = this.occupancy.self && this.alerts.listing;
     this.context.changed();
     try {
       await this.#join(configuration);
@@ -283,9 +326,9 @@ export class Room {
       void this.#checkEqualSites();
       if (this.alertsOnEntry && this.unread.count > 0) this.#alertOfNewest().catch(ignoreFailure);
       this.alertsOnEntry = false;
-      const urgent = knownUrgent && this.inbox.urgent.findLast(({ id }) => !knownUrgent.includes(id));
-      if (urgent) void this.#alertOfUrgent(urgent);
-      else if (this.#notifiable > known) this.context.alert({ room: this.jid, title: this.label, text: t.newMessages });
+      // A room without an archive has no count that would report its alerts.
+      if (!this.occupancy.archived) void this.alerts.refresh();
+      if (knownAlerts) void this.#alertOfMissed(knownAlerts, known);
       this.outbox.flush();
       this.uploads.flush();
       this.context.changed();
@@ -353,6 +396,8 @@ export class Room {
       this.topic = "";
       this.history.clear();
       this.inbox.reset();
+      this.alerts.listing = parseListing();
+      this.#cards.clear();
       this.unread.reset();
     }
     this.context.changed();
@@ -372,6 +417,7 @@ export class Room {
     this.outbox.flush();
     this.typing.expire();
     this.unread.publish();
+    for (const list of [this.alerts, ...this.#cards.values()]) if (list.isOutdated) void list.load();
     if (this.#needsRecount) this.recount();
   }
 
@@ -388,7 +434,9 @@ export class Room {
 
   async #recount() {
     // While the user is in the room, removals arrive as messages.
-    const { stale, removed } = await this.unread.recount(this.state === "ready" ? undefined : this.history.firstId);
+    const cached = this.state === "ready" ? undefined : this.history.firstId;
+    const { stale, removed, hasOpenAlerts } = await this.unread.recount(cached);
+    if (hasOpenAlerts || this.alerts.open > 0) void this.alerts.refresh();
     if (stale) this.history.clear();
     else this.history.remove(removed);
   }
@@ -449,17 +497,32 @@ export class Room {
     if (followsRecovery(entry) && this.occupancy.archived) this.history.clear();
     this.history.receive(entry);
     if (this.inbox.receive(entry)) this.#needsRecount = true;
+    if (this.#mayChangeAlerts(entry)) void this.alerts.refresh();
     if (entry.kind === "notice" && this.info) void this.refreshSites();
     if (entry.kind === "retraction" && this.unread.count > 0) this.#needsRecount = true;
     this.#alert(entry);
   }
 
-  async #alertOfUrgent(item: Item) {
-    await this.inbox.load([item]);
-    const { id, entry } = item;
-    // The entry can be a correction, but the notification stands for the original.
-    if (entry) this.#alert({ ...entry, id, kind: "text", urgent: true });
-    else this.context.alert({ room: this.jid, message: id, title: this.label, text: t.urgent, urgent: true });
+  /** The room marks what its own users send, but not what comes from other software or from a recovery. */
+  #mayChangeAlerts(entry: Entry) {
+    const { changesAlerts, urgent, target = "" } = entry;
+    const amendsPage = isAmendment(entry) && (this.alerts.open > 0 || !!this.messageOf(target)?.urgent);
+    return changesAlerts || urgent || amendsPage || followsRecovery(entry);
+  }
+
+  /** Announces what has arrived since the user knew of `known` and of `count` messages. */
+  async #alertOfMissed(known: Listing, count: number) {
+    const { alerts, context, jid: room, label: title } = this;
+    await alerts.load();
+    const row = alerts.listing.rows.find((it) => this.#awaitsUser(it) && !known.rows.some(({ id }) => id === it.id));
+    if (row || alerts.listing.paging > known.paging) {
+      const item: Item = { id: row?.message ?? "", at: 0, urgent: true, version: "", read: false };
+      if (item.id) await this.inbox.load([item]);
+      if (item.entry) this.#alert({ ...item.entry, urgent: true });
+      else context.alert({ room, message: row?.message, title, text: t.urgent, urgent: true });
+    } else if (this.#notifiable > count) {
+      context.alert({ room, title, text: t.newMessages });
+    }
   }
 
   async #alertOfNewest() {
@@ -474,7 +537,8 @@ export class Room {
     this.alertsOnEntry = false;
     const isOwn = (mention: Mention) =>
       this.#namesUser(mention) || (!!entry.urgent && this.isSamePerson(mention.jid, this.context.account.jid));
-    const isWanted = () => this.notify === "all" || (this.notify === "mentions" && weight !== "message");
+    const isWanted = () =>
+      this.notify === "all" || (this.notify === "mentions" && (weight !== "message" || !!entry.urgent));
     const { partner } = this.bookmark;
     this.context.directory.withPerson(partner?.jid ?? entry.jid, partner?.name ?? entry.nick, (person) => {
       const author = partner ? this.label : labelOf(person);
@@ -503,13 +567,13 @@ export class Room {
     await ping(this.context.link, this.jid);
   }
 
-  toggleReaction({ id, reactions }: Message, emoji: string) {
-    const own = (this.outbox.reactionTo(id)?.draft.reaction ?? reactions.get(this.ownId ?? ""))?.emojis ?? [];
+  toggleReaction({ id }: Entry, emoji: string) {
+    const own = this.ownReactions(id);
     const emojis = own.includes(emoji) ? own.filter((other) => other !== emoji) : [...own, emoji];
     this.send({ text: "", reaction: { id, emojis } });
   }
 
-  retract(target: Message) {
+  retract(target: Entry) {
     // The deletion of a false alarm must not wait behind the backlog.
     this.send({ text: "", retracts: target.id, urgent: target.urgent && this.maySendUrgent });
   }

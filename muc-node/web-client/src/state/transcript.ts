@@ -7,12 +7,9 @@ export interface Message extends Entry {
   versions: string[];
   /** The newest reaction of each author. */
   reactions: Map<string, Entry>;
-  /** The message was urgent until its alerts resolved. */
-  resolved?: true;
 }
 
-export const isAmendment = ({ kind, resolves }: Entry) =>
-  kind === "correction" || kind === "reaction" || kind === "retraction" || !!resolves;
+export const isAmendment = ({ kind }: Entry) => kind === "correction" || kind === "reaction" || kind === "retraction";
 
 export const removedContent = (removal: Removal) => ({
   text: "",
@@ -20,6 +17,7 @@ export const removedContent = (removal: Removal) => ({
   reply: undefined,
   mentioned: undefined,
   urgent: undefined,
+  scope: undefined,
   spoiler: undefined,
   emojis: undefined,
   removal,
@@ -62,10 +60,6 @@ export function buildTranscript(entries: Entry[], later: Entry[] = []): Message[
   };
 
   for (const [index, entry] of all.entries()) {
-    for (const id of entry.resolves ?? []) {
-      const resolved = bySenderId.get(senderKey(entry, id));
-      if (resolved?.urgent) Object.assign(resolved, { urgent: undefined, resolved: true });
-    }
     const own = earlierVersion(entry);
     const target = byId.get(entry.target) ?? own;
     if (entry.kind === "reaction") {

@@ -9,10 +9,8 @@ export interface Alert {
   person?: string;
   title: string;
   text: string;
-  /** The notification stays until the user has seen the message or dismisses it. */
+  /** The notification is a page, which repeats until it is acknowledged. */
   urgent?: boolean;
-  /** The page names the user, and repeats until the user acknowledges it. */
-  named?: boolean;
   /** The markers in `text` have not been removed yet. */
   styled?: boolean;
   /** The node sends a push for the same message. */
@@ -30,37 +28,39 @@ export interface MessageSummary {
   private?: boolean;
   urgent?: boolean;
   named?: boolean;
+  /** The page is for an alert. One message can cause several such pages. */
+  alert?: boolean;
   /** Above 1 for the repeat of an urgent notification. */
   attempt?: number;
-  /** Above 1 if the notification combines a backlog. */
+  /** Above 1 if the notification combines a backlog, or several pages. */
   count?: number;
 }
 
 export function wordAlert(summary: MessageSummary, templates: ReadonlyMap<string, string>): Alert {
   const { room, id, text, urgent, named, attempt = 1, count = 1 } = summary;
+  const fields = { ...summary, others: count - 1 };
   const fill = (key: keyof Texts["alerts"]) =>
-    templates.get(key)?.replace(/\{(\w+)\}/g, (_, field: keyof MessageSummary) => String(summary[field] ?? "")) ?? "";
+    templates.get(key)?.replace(/\{(\w+)\}/g, (_, field: keyof typeof fields) => String(fields[field] ?? "")) ?? "";
   const title = fill(summary.private ? "private" : "inRoom");
   const [first, repeat] = named ? (["urgentForYou", "reminderForYou"] as const) : (["urgent", "reminder"] as const);
   return {
     room,
     message: id || undefined,
     title: urgent ? `${fill(attempt > 1 ? repeat : first)} · ${title}` : title,
-    text: count > 1 ? fill("backlog") : text,
+    text: count > 1 ? fill(urgent ? "pages" : "backlog") : text,
     urgent,
-    ...(named && { named }),
   };
 }
 
 /** A push has only the start of a long text. */
 const TAG_TEXT_LENGTH = 100;
 
-export const notificationOptions = ({ room, message, person, text, urgent, named }: Alert) => ({
+export const notificationOptions = ({ room, message, person, text, urgent }: Alert) => ({
   body: text,
   // With a common tag, the tabs and the service worker show one notification.
   tag: `${room} ${message ?? text.slice(0, TAG_TEXT_LENGTH)}`,
   // The route that a tap opens.
-  data: { room, ...(message && { message }), ...(person && { person }), ...(named && { named: "true" }) },
+  data: { room, ...(message && { message }), ...(person && { person }), ...(urgent && { urgent: "true" }) },
   icon: "/static/icon-192.png",
   requireInteraction: !!urgent,
 });

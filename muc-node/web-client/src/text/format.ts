@@ -7,6 +7,7 @@ const formatsFor = (locale?: string) => ({
   day: new Intl.DateTimeFormat(locale, { dateStyle: "full" }),
   date: new Intl.DateTimeFormat(locale, { dateStyle: "medium", timeStyle: "short" }),
   moment: new Intl.DateTimeFormat(locale, { dateStyle: "medium", timeStyle: "medium" }),
+  age: new Intl.RelativeTimeFormat(locale, { style: "short" }),
   size: new Intl.NumberFormat(locale, { maximumFractionDigits: 1 }),
 });
 
@@ -27,6 +28,22 @@ export const formatTimeOn = (at: number, day: number) => (isSameDay(at, day) ? f
 
 export function formatPeriod(start: number, end: number, day: number) {
   return (isSameDay(start, day) && isSameDay(end, day) ? formats.time : formats.date).formatRange(start, end);
+}
+
+export function formatAge(at: number) {
+  const minutes = Math.floor((Date.now() - at) / 60_000);
+  if (minutes < 1) return t.justNow;
+  if (minutes < 120) return formats.age.format(-minutes, "minute");
+  const hours = Math.floor(minutes / 60);
+  return hours < 48 ? formats.age.format(-hours, "hour") : formats.age.format(-Math.floor(hours / 24), "day");
+}
+
+const MAX_NAMES = 3;
+
+/** Isolates the direction of each name. */
+export function formatNames(names: string[]) {
+  const shown = names.slice(0, MAX_NAMES).map((name) => `\u2068${name}\u2069`);
+  return shown.join(", ") + (names.length > shown.length ? ` ${t.andMore(names.length - shown.length)}` : "");
 }
 
 /** Rounds an estimate, given in seconds. */

@@ -1,12 +1,11 @@
 // The button that acknowledges an urgent message, and the people who have or have not done so.
 import { useEffect } from "preact/hooks";
-import { acknowledgementsOf, awaitedMentions } from "../state/acknowledgements";
+import { ACKNOWLEDGEMENT, acknowledgementsOf, awaitedMentions, isAcknowledgement } from "../state/acknowledgements";
 import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
-import { compareNames, formatTimeOn, summaryOf } from "../text/format";
-import type { Entry } from "../xmpp/entry";
+import { compareNames, formatNames, formatTimeOn, summaryOf } from "../text/format";
 import { ignoreFailure } from "../xmpp/link";
 import type { Person } from "../xmpp/people";
 import { Shortened } from "./controls";
@@ -15,37 +14,34 @@ import { useShell } from "./hooks";
 import { Icon } from "./icon";
 import { PersonName } from "./person-name";
 
-export const ACKNOWLEDGEMENT = "✅";
-const MAX_NAMES_IN_SUMMARY = 3;
 const MAX_NAMES_PER_GROUP = 10;
 const RETRY_INTERVAL_MS = 3000;
 
-interface Props<T = Message> {
+interface Props {
   room: Room;
-  message: T;
+  message: Message;
   tabIndex?: number;
 }
 
 type Row = Person & { time?: string };
 
-const loaded = (room: Room, { id }: Entry) => room.history.messages.find(({ versions }) => versions.includes(id));
-
-export function AcknowledgeButton({ room, message, tabIndex }: Props<Entry>) {
-  const current = loaded(room, message);
-  const { id } = current ?? message;
-  const own = room.outbox.reactionTo(id)?.draft.reaction ?? current?.reactions.get(room.ownId ?? "");
-  if (room.isOwn(message) || own?.emojis?.length) return null;
-  const acknowledge = (event: Event) => {
-    // The button is about to disappear.
-    (event.currentTarget as HTMLElement).closest("article")?.focus();
-    room.send({ text: "", reaction: { id, emojis: [ACKNOWLEDGEMENT] } });
-  };
+function AcknowledgeButton({ room, message, tabIndex }: Props) {
+  const own = room.ownReactions(message.id);
+  const others = own.filter((emoji) => !isAcknowledgement(emoji));
+  const isDone = others.length < own.length;
+  const emojis = isDone ? others : [...others, ACKNOWLEDGEMENT];
   return (
-    <button class="acknowledge primary danger" tabIndex={tabIndex} onClick={acknowledge}>
-      {t.acknowledge}
+    <button
+      class={isDone ? "withdraw" : "acknowledge primary danger"}
+      tabIndex={tabIndex}
+      onClick={() => room.send({ text: "", reaction: { id: message.id, emojis } })}
+    >
+      {isDone ? t.withdraw : t.acknowledge}
     </button>
   );
 }
+
+const hasEnded = (room: Room, { scope }: Message) => !!scope && room.alertsIn(scope).hasEnded;
 
 function peopleOf(room: Room, message: Message) {
   const acknowledged = acknowledgementsOf(message).map((reaction) => ({
@@ -53,7 +49,7 @@ function peopleOf(room: Room, message: Message) {
     time: formatTimeOn(reaction.writtenAt ?? reaction.at, message.at),
   }));
   const mentions =
-    message.resolved || room.history.lacksReactions(message)
+    hasEnded(room, message) || room.history.lacksReactions(message)
       ? []
       : awaitedMentions(message, !!room.info?.showsAddresses, (a, b) => room.isSamePerson(a, b));
   // The button already shows that the user's own acknowledgement is outstanding.
@@ -89,7 +85,7 @@ function Group({ title, state, people }: { title: string; state: string; people:
 function AcknowledgementDialog({ room, message }: Props) {
   // The dialog must follow the client's changes.
   useShell();
-  const current = loaded(room, message) ?? message;
+  const current = room.messageOf(message.id) ?? message;
   const { acknowledged, awaited } = peopleOf(room, current);
   const sites = [...new Set(acknowledged.map(({ site }) => site))].sort(compareNames);
   const ownSite = room.isShared && room.info?.showsAddresses ? t.thisSite : "";
@@ -111,10 +107,7 @@ function AcknowledgementDialog({ room, message }: Props) {
   );
 }
 
-function listOf(people: Person[]) {
-  const names = people.slice(0, MAX_NAMES_IN_SUMMARY).map((person) => `\u2068${labelOf(person)}\u2069`);
-  return names.join(", ") + (people.length > names.length ? ` ${t.andMore(people.length - names.length)}` : "");
-}
+const listOf = (people: Person[]) => formatNames(people.map(labelOf));
 
 export function Acknowledgements({ room, message, tabIndex }: Props) {
   const { showDialog } = useShell();
@@ -122,12 +115,13 @@ export function Acknowledgements({ room, message, tabIndex }: Props) {
   const mustLoad = isIncomplete && room.state === "ready" && room.occupancy.archived;
   useEffect(() => {
     if (!mustLoad) return;
-    const load = () => void room.history.loadAnswers(room.jid).catch(ignoreFailure);
+    const load = () => void room.history.loadAnswers().catch(ignoreFailure);
     load();
     const timer = setInterval(() => room.history.loading || load(), RETRY_INTERVAL_MS);
     return () => clearInterval(timer);
   }, [room, mustLoad]);
   const { acknowledged, awaited } = peopleOf(room, message);
+  const isOpen = !hasEnded(room, message);
   const line = (mark: "check" | "clock", text: string) => (
     <button
       class="answers"
@@ -144,13 +138,13 @@ export function Acknowledgements({ room, message, tabIndex }: Props) {
     <>
       {acknowledged.length > 0 && line("check", t.acknowledgedBy(listOf(acknowledged)))}
       {awaited.length > 0 && line("clock", t.notAcknowledgedBy(listOf(awaited)))}
-      {acknowledged.length + awaited.length === 0 && !isIncomplete && message.urgent && room.isOwn(message) && (
+      {acknowledged.length + awaited.length === 0 && !isIncomplete && isOpen && room.isOwn(message) && (
         <p class="answers">
           <Icon name="clock" />
           {t.notAcknowledged}
         </p>
       )}
-      {message.urgent && <AcknowledgeButton room={room} message={message} tabIndex={tabIndex} />}
+      {isOpen && !room.isOwn(message) && <AcknowledgeButton room={room} message={message} tabIndex={tabIndex} />}
     </>
   );
 }

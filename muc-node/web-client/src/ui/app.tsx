@@ -3,7 +3,7 @@ import { cloneElement, type ComponentChild, isValidElement } from "preact";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { shortcutLetter } from "../browser/keyboard";
 import { currentRoute, href, navigate, type Route } from "../browser/route";
-import type { Client } from "../state/client";
+import { type Client, sum } from "../state/client";
 import { t } from "../text/catalogue";
 import { formatTitle } from "../text/format";
 import { Detours } from "./detours";
@@ -69,15 +69,8 @@ export function App({ client }: { client: Client }) {
   const route = resolveRoute(client);
   const rooms = client.sortedRooms;
 
-  const counts = [
-    client.outsideMentions.all.length,
-    ...rooms.map((room) => (room.notify === "none" ? room.inbox.urgent.length : room.addressed)),
-    ...client.privateChats.all.map((chat) => chat.unread),
-  ];
-  const title = formatTitle(
-    counts.reduce((sum, count) => sum + count, 0),
-    client.rooms.get(route.room ?? "")?.label,
-  );
+  const muted = sum(rooms.map((room) => (room.notify === "none" ? room.addressed : 0)));
+  const title = formatTitle(client.urgentCount + client.inboxCount - muted, client.rooms.get(route.room ?? "")?.label);
   useLayoutEffect(() => void (document.title = title), [title]);
   useLayoutEffect(() => {
     if (route.room) client.store.set(LAST_ROOM_KEY, route.room);

@@ -11,7 +11,7 @@ import { Form, Input } from "./controls";
 import { LeaveRoom } from "./dialogs/room-actions";
 import { Header } from "./header";
 import { useLoaded, useShell } from "./hooks";
-import { OutsideRow } from "./inbox-view";
+import { OutsideAlerts, OutsideRow } from "./inbox-view";
 import { Report } from "./report";
 import { Unsent } from "./unsent";
 
@@ -32,7 +32,8 @@ export function Entrance({ jid, room }: { jid: string; room?: Room }) {
     if (local && local !== jid && !room) location.replace(href({ ...currentRoute(), room: local }));
   }, [local, jid, room]);
   const refusal = room?.refusal;
-  const mentions = client.outsideMentions.all.filter((mention) => mention.room === jid);
+  const open = client.outsideMentions.open.filter((mention) => mention.room === jid);
+  const mentions = client.outsideMentions.plain.filter((mention) => mention.room === jid);
   const join = (field: (name: string) => string) =>
     client.join({
       jid,
@@ -44,8 +45,11 @@ export function Entrance({ jid, room }: { jid: string; room?: Room }) {
       <Header title={info?.name || room?.name || localpart(jid)} subtitle={info?.description}>
         {room && <button onClick={() => showDialog(<LeaveRoom room={room} />)}>{t.leave}</button>}
       </Header>
-      {mentions.length > 0 && (
+      {open.length + mentions.length > 0 && (
         <div class="page inbox stack outside">
+          {open.map((mention) => (
+            <OutsideAlerts key={mention.id} mention={mention} />
+          ))}
           {mentions.map((mention) => (
             <OutsideRow key={mention.id} mention={mention} />
           ))}

@@ -14,7 +14,8 @@ export function Header({
   subtitle?: ComponentChildren;
   children?: ComponentChildren;
 }) {
-  const { account, sortedRooms, invitations, privateChats, hasUrgent } = useShell().client;
+  const { account, sortedRooms, invitations, privateChats, urgentCount } = useShell().client;
+  const hasUrgent = urgentCount > 0;
   const hasNews =
     invitations.all.length > 0 ||
     account.ntfyEnded ||

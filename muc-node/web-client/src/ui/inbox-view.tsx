@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { href } from "../browser/route";
+import type { AlertList } from "../state/alert-list";
 import type { Client } from "../state/client";
 import type { Item } from "../state/inbox";
 import type { OutsideMention } from "../state/outside-mentions";
@@ -13,16 +14,18 @@ import { formatDate, summaryOf } from "../text/format";
 import type { Entry } from "../xmpp/entry";
 import { ignoreFailure } from "../xmpp/link";
 import type { Person } from "../xmpp/people";
-import { ACKNOWLEDGEMENT, AcknowledgeButton } from "./acknowledgement";
+import { AlertGroup, RoomAlerts } from "./alerts";
 import { Avatar } from "./avatar";
 import { Problem, Shortened } from "./controls";
 import { Header } from "./header";
 import { arrowStep, useAction, useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { PersonName } from "./person-name";
-import { UrgentLabel } from "./urgent";
+import { EndedLabel, UrgentLabel } from "./urgent";
 
 const FIRST_ROWS = 30;
+/** A storm in one room must not hide the other rooms. */
+const FIRST_ALERTS_PER_ROOM = 5;
 const MAX_PREVIEW_CHARACTERS = 400;
 
 interface RowProps {
@@ -34,13 +37,12 @@ interface RowProps {
   /** The room's name. A private message has none. */
   place?: string;
   count?: number;
-  urgent?: boolean;
   onDone: () => unknown;
-  /** A button beside the message. */
+  /** A label beside the author. */
   children?: ComponentChildren;
 }
 
-function Row({ link, entry, author, at = entry?.at, place, count = 0, urgent, onDone, children }: RowProps) {
+function Row({ link, entry, author, at = entry?.at, place, count = 0, onDone, children }: RowProps) {
   const { client } = useShell();
   const { error, run } = useAction();
   const ref = useRef<HTMLDivElement>(null);
@@ -54,12 +56,12 @@ function Row({ link, entry, author, at = entry?.at, place, count = 0, urgent, on
   };
   const text = entry ? summaryOf(entry).slice(0, MAX_PREVIEW_CHARACTERS) : client.connected ? t.loading : "…";
   return (
-    <div class={urgent ? "inbox-row urgent" : "inbox-row"} ref={ref}>
+    <div class="inbox-row" ref={ref}>
       <a class="message result" href={link}>
         {person && <Avatar name={person.name} seed={person.jid} />}
         <div class="byline">
           {person && <PersonName person={person} />}
-          {urgent && <UrgentLabel />}
+          {children}
           <span class="place">
             <Icon name={place ? "room" : "conversation"} />
             <bdi class="grow">{place ?? (count > 1 ? t.unread(String(count)) : t.private)}</bdi>
@@ -72,7 +74,6 @@ function Row({ link, entry, author, at = entry?.at, place, count = 0, urgent, on
         </p>
         <Problem error={error} />
       </a>
-      {children}
       {client.connected && <IconButton icon="close" label={t.markRead} onClick={done} />}
     </div>
   );
@@ -87,38 +88,32 @@ function MentionRow({ room, item }: { room: Room; item: Item }) {
       link={href({ room: room.jid, message: item.id })}
       entry={item.entry}
       at={item.at}
-      urgent={item.urgent}
       place={room.partner ? undefined : room.name}
-      onDone={() => room.inbox.dismiss(item.id)}
+      onDone={() => room.inbox.see(item.id)}
     >
-      {item.urgent && item.entry && <AcknowledgeButton room={room} message={{ ...item.entry, id: item.id }} />}
+      {item.urgent && <UrgentLabel />}
     </Row>
   );
 }
 
 export function OutsideRow({ mention }: { mention: OutsideMention }) {
   const { client } = useShell();
-  const { room: jid, id, entry, roomName } = mention;
-  // Only a person in the room can react. The outbox sends the reaction after the join, or shows why it cannot.
-  const acknowledge = () => {
-    client.join({ jid }).catch((error: unknown) => client.report(error, jid));
-    client.rooms.get(jid)?.send({ text: "", reaction: { id, emojis: [ACKNOWLEDGEMENT] } });
-  };
+  const { room, id, entry, roomName, alerts } = mention;
   return (
     <Row
-      link={href({ room: jid, message: id })}
+      link={href({ room, message: id })}
       entry={entry}
-      urgent={entry?.urgent}
       place={roomName ?? "…"}
       onDone={() => client.outsideMentions.dismiss(mention)}
     >
-      {entry?.urgent && client.connected && (
-        <button class="acknowledge primary danger" onClick={acknowledge}>
-          {t.acknowledge}
-        </button>
-      )}
+      {alerts?.hasEnded && <EndedLabel list={alerts} />}
     </Row>
   );
+}
+
+export function OutsideAlerts({ mention }: { mention: OutsideMention & { alerts: AlertList } }) {
+  const { alerts, roomName, entry } = mention;
+  return <AlertGroup list={alerts} title={roomName} entry={entry} first={FIRST_ALERTS_PER_ROOM} linked />;
 }
 
 function ConversationRow({ room }: { room: Room }) {
@@ -152,25 +147,38 @@ function PrivateChatRow({ chat }: { chat: PrivateChat }) {
 }
 
 function sectionsOf({ sortedRooms, privateChats, outsideMentions }: Client) {
-  // One row stands for the unread messages of a conversation, unless all of them are urgent.
-  const conversations = sortedRooms.filter((room) => room.partner && room.unread.count > room.inbox.urgent.length);
-  const inside = sortedRooms.flatMap((room) =>
-    (conversations.includes(room) ? room.inbox.urgent : room.inbox.pending).map((item) => ({
-      at: item.at,
-      urgent: item.urgent,
-      row: <MentionRow key={room.jid + item.id} room={room} item={item} />,
+  const alerts = [
+    ...outsideMentions.open.map((mention) => ({
+      paging: mention.alerts.listing.paging,
+      row: <OutsideAlerts key={mention.room + mention.id} mention={mention} />,
     })),
-  );
-  const outside = outsideMentions.all.map((mention) => ({
+    ...sortedRooms
+      .filter((room) => room.alerts.open + room.outbox.marks.length > 0)
+      .map((room) => ({
+        paging: room.urgentCount,
+        row: <RoomAlerts key={room.jid} room={room} first={FIRST_ALERTS_PER_ROOM} />,
+      })),
+  ].sort((a, b) => Math.sign(b.paging) - Math.sign(a.paging));
+  // One row stands for the unread messages of a conversation.
+  const conversations = sortedRooms.filter((room) => room.partner && room.unread.count > room.listed.length);
+  const inside = sortedRooms
+    .filter((room) => !conversations.includes(room))
+    .flatMap((room) => {
+      const { inbox, listed } = room;
+      const items = inbox.pending.filter((item) => !listed.includes(item));
+      return items.map((item) => ({
+        at: item.at,
+        row: <MentionRow key={room.jid + item.id} room={room} item={item} />,
+      }));
+    });
+  const outside = outsideMentions.plain.map((mention) => ({
     at: mention.entry?.at ?? 0,
-    urgent: !!mention.entry?.urgent,
     row: <OutsideRow key={mention.room + mention.id} mention={mention} />,
   }));
-  const all = [...inside, ...outside].sort((a, b) => a.at - b.at).reverse();
-  const rowsOf = (isUrgent: boolean) => all.filter(({ urgent }) => urgent === isUrgent).map(({ row }) => row);
+  const mentions = [...inside, ...outside].sort((a, b) => a.at - b.at).reverse();
   const chats = privateChats.all.filter(({ unread }) => unread > 0);
   return [
-    { title: t.urgent, rows: rowsOf(true) },
+    { title: t.openAlerts, rows: alerts.map(({ row }) => row) },
     {
       title: t.privateMessages,
       rows: [
@@ -178,14 +186,14 @@ function sectionsOf({ sortedRooms, privateChats, outsideMentions }: Client) {
         ...chats.map((chat) => <PrivateChatRow key={chat.room + chat.person} chat={chat} />),
       ],
     },
-    { title: t.mentionsAndReplies, rows: rowsOf(false) },
+    { title: t.mentionsAndReplies, rows: mentions.map(({ row }) => row) },
   ].filter(({ rows }) => rows.length > 0);
 }
 
 function moveFocus(event: KeyboardEvent) {
   if (!arrowStep(event) || event.altKey) return;
   event.preventDefault();
-  const links = [...(event.currentTarget as HTMLElement).querySelectorAll<HTMLElement>(".result")];
+  const links = [...(event.currentTarget as HTMLElement).querySelectorAll<HTMLElement>(".result, .name")];
   const index = links.findIndex((link) => link.parentElement?.contains(document.activeElement));
   links[index + arrowStep(event)]?.focus();
 }
@@ -199,11 +207,14 @@ export function InboxView() {
   const clear = () => {
     ref.current?.focus();
     for (const chat of privateChats.all) privateChats.markRead(chat);
-    for (const mention of client.outsideMentions.all) client.outsideMentions.dismiss(mention);
+    for (const mention of client.outsideMentions.plain) client.outsideMentions.dismiss(mention);
     return Promise.all(sortedRooms.filter((room) => room.addressed > 0).map((room) => room.clearInbox()));
   };
   const incomplete = sortedRooms.filter((room) => !room.partner && (room.inbox.unlisted > 0 || room.unread.isTooDeep));
-  const isLoading = !connected || sortedRooms.some(({ state }) => state === "waiting" || state === "entering");
+  const isLoading =
+    !connected ||
+    sortedRooms.some(({ state, alerts }) => state !== "refused" && (state !== "ready" || alerts.isOutdated));
+  const sections = sectionsOf(client);
   return (
     <section class="view">
       <Header title={t.inbox} subtitle={inboxCount > 0 && t.unread(String(inboxCount))}>
@@ -215,7 +226,7 @@ export function InboxView() {
       </Header>
       <div class="page inbox stack" ref={ref} role="region" aria-label={t.inbox} tabIndex={-1} onKeyDown={moveFocus}>
         <Problem error={error} />
-        {sectionsOf(client).map(({ title, rows }) => (
+        {sections.map(({ title, rows }) => (
           <section key={title} class="stack">
             <h2>{title}</h2>
             <Shortened items={rows} limit={FIRST_ROWS}>
@@ -225,7 +236,7 @@ export function InboxView() {
         ))}
         {incomplete.length > 0 && <small>{t.olderMentions(incomplete.map(({ name }) => name).join(", "))}</small>}
         <div role="status">
-          {inboxCount === 0 && (
+          {inboxCount + sections.length === 0 && (
             <div class="edge welcome">
               <Icon name="inbox" />
               <h2>{isLoading ? t.loading : t.inboxEmpty}</h2>

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { href } from "../browser/route";
+import { ACKNOWLEDGEMENT } from "../state/acknowledgements";
 import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
@@ -9,7 +10,9 @@ import { t } from "../text/catalogue";
 import { foldCase } from "../text/words";
 import { formatMoment, formatTime, formatTimeOn, spoilerLabel, summaryOf } from "../text/format";
 import { ACTION } from "../text/prose";
-import { ACKNOWLEDGEMENT, Acknowledgements } from "./acknowledgement";
+import { isPage } from "../xmpp/entry";
+import { Acknowledgements } from "./acknowledgement";
+import { AlertCard, useAlertsOf } from "./alerts";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { DeliveryDialog, DeliveryMark } from "./delivery";
@@ -21,13 +24,12 @@ import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { PersonName } from "./person-name";
 import { StyledText } from "./styled";
-import { ResolvedLabel, UrgentLabel } from "./urgent";
+import { EndedLabel, UrgentLabel } from "./urgent";
 
 const QUICK_REACTIONS = ["👍", "✅", "🎉"];
 
 /** A correction that stands in for its original lacks that message's id and reactions. */
-const isAcknowledgeable = ({ urgent, resolved, stored, kind }: Message) =>
-  (urgent || resolved) && stored && kind === "text";
+const isAcknowledgeable = (message: Message) => isPage(message) && message.stored && message.kind === "text";
 
 interface TextProps {
   message: Message;
@@ -175,10 +177,20 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
   const author = <PersonName person={omitsSite ? { ...person, site: "" } : person} />;
   // The arrow keys select a message, and Tab then reaches its controls.
   const tabIndex = focused ? 0 : -1;
-  const emphasis = message.urgent ? "urgent" : room.weigh(message) === "mention" && "mention";
+  const { list, ref } = useAlertsOf(room, message);
+  const isUrgent = message.isCard ? !!list?.listing.paging : isPage(message) && !list?.hasEnded;
+  const emphasis = isUrgent ? "urgent" : !message.urgent && room.weigh(message) === "mention" && "mention";
+  const text = (
+    <MessageText message={message} room={room} tabIndex={tabIndex}>
+      {message.files?.map((file) => (
+        <FileCard key={file.id} room={room} file={file} tabIndex={tabIndex} />
+      ))}
+    </MessageText>
+  );
   const classes = ["message", grouped && "grouped", late && "late", linked && "linked", emphasis];
   return (
     <article
+      ref={ref}
       data-id={id}
       class={classes.filter(Boolean).join(" ")}
       tabIndex={-1}
@@ -208,8 +220,8 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
         >
           {late && !grouped ? formatTimeOn(writtenAt, at) : formatTime(writtenAt)}
         </a>
-        {message.urgent && <UrgentLabel />}
-        {message.resolved && <ResolvedLabel />}
+        {isUrgent && <UrgentLabel />}
+        {list?.hasEnded && <EndedLabel list={list} />}
       </header>
       {reply && (
         <a class="quote" tabIndex={tabIndex} href={href({ room: room.jid, message: reply.id })}>
@@ -218,11 +230,13 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
           <span class="grow">{original ? summaryOf(original) || t.deleted : t.earlierMessage}</span>
         </a>
       )}
-      <MessageText message={message} room={room} tabIndex={tabIndex}>
-        {message.files?.map((file) => (
-          <FileCard key={file.id} room={room} file={file} tabIndex={tabIndex} />
-        ))}
-      </MessageText>
+      {list && message.isCard ? (
+        <AlertCard list={list} tabIndex={tabIndex}>
+          {text}
+        </AlertCard>
+      ) : (
+        text
+      )}
       {room.isOwn(message) && <DeliveryMark room={room} message={message} tabIndex={tabIndex} />}
       {isAcknowledgeable(message) && <Acknowledgements room={room} message={message} tabIndex={tabIndex} />}
       <Reactions room={room} message={message} tabIndex={tabIndex} />

@@ -4,12 +4,12 @@ import { t } from "../text/catalogue";
 import { Avatar } from "./avatar";
 import { Icon } from "./icon";
 import { PersonName } from "./person-name";
+import { UrgentCount } from "./urgent";
 
 export function RoomLabel({ room }: { room: Room }) {
   const { partner, presentPartner } = room;
   const { count, more } = room.unread;
-  const urgent = room.inbox.urgent.length;
-  const mentions = room.inbox.count - urgent;
+  const mentions = room.inbox.count - room.listed.length;
   const total = `${count}${more ? "+" : ""}`;
   const hasFailure = room.outbox.items.some((item) => item.held) || room.uploads.items.some((item) => item.error);
   return (
@@ -24,12 +24,7 @@ export function RoomLabel({ room }: { room: Room }) {
         {partner?.site && <small class="grow">{partner.site}</small>}
       </bdi>
       {(hasFailure || (room.hasUnsent && room.state !== "ready")) && <small>{t.unsent}</small>}
-      {urgent > 0 && (
-        <span class="urgent-label" role="img" aria-label={t.urgentMessages(urgent)}>
-          <Icon name="urgent" />
-          {urgent}
-        </span>
-      )}
+      <UrgentCount count={room.urgentCount} />
       {mentions > 0 && (!partner || count === 0) && (
         <span class="badge mentions" role="img" aria-label={t.mentions(mentions)}>
           @{mentions}

@@ -5,6 +5,7 @@ import { isRemote } from "../state/people";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import type { Site } from "../xmpp/discovery";
+import { AlertPanel } from "./alerts";
 import { Composer, type Intent } from "./composer";
 import { ConversationDetails } from "./conversation-details";
 import { useDeliveryStatus } from "./delivery";
@@ -17,7 +18,6 @@ import { Report } from "./report";
 import { StyledLine } from "./styled";
 import { Transcript } from "./transcript";
 import { jumpToLatest } from "./scrolling";
-import { UrgentBar } from "./urgent";
 
 const SITES_INTERVAL_MS = 15_000;
 const HUB_RESPONSE_MS = 1000;
@@ -139,7 +139,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
           </button>
         </Header>
         {partner ? <ConversationFacts room={room} /> : <Facts room={room} />}
-        <UrgentBar room={room} />
+        <AlertPanel room={room} />
         <Transcript room={room} linked={linked} onIntent={setIntent} />
         <Report place={room.jid} />
         <Composer

@@ -21,7 +21,7 @@ const writtenAt = (message: Message) => message.writtenAt ?? message.at;
 
 function continues(previous: Message, message: Message) {
   if (previous.kind !== "text" || message.reply) return false;
-  if ([previous, message].some(({ urgent, resolved }) => urgent || resolved)) return false;
+  if ([previous, message].some(({ urgent, scope }) => urgent || scope)) return false;
   // The heading makes room for the actions, which would cover a file's buttons.
   if (previous.files || message.files) return false;
   return (

@@ -64,7 +64,7 @@ export class Scroller {
     if (linked && !history.has(linked)) {
       context.report(t.messageGone, this.room.jid);
       if (occupancy.archived) this.room.recountLater();
-      else inbox.dismiss(linked);
+      else inbox.see(linked);
     }
     if (start) this.#target = linked ? ".linked" : ".divider.new";
     this.opened = true;

@@ -18,10 +18,10 @@ import { PersonName } from "./person-name";
 import { Report } from "./report";
 import { RoomLabel } from "./room-label";
 import { MainLinks } from "./site-links";
-import { UrgentLabel } from "./urgent";
+import { UrgentCount } from "./urgent";
 
 function RoomLink({ room, current }: { room: Room; current: boolean }) {
-  const count = room.unread.count + room.addressed;
+  const count = room.unread.count + room.addressed + room.urgentCount;
   return (
     <a
       class={room.notify === "none" ? "row muted" : count > 0 ? "row unread" : "row"}
@@ -113,13 +113,13 @@ export function Sidebar({ route }: { route: Route }) {
         <kbd>{t.switcherKeys}</kbd>
       </button>
       <a
-        class={inboxCount > 0 ? "row find unread" : "row find"}
+        class={inboxCount + client.urgentCount > 0 ? "row find unread" : "row find"}
         href={href({ page: "inbox" })}
         aria-current={route.page === "inbox" && "page"}
       >
         <Icon name="inbox" />
         <span class="grow">{t.inbox}</span>
-        {client.hasUrgent && <UrgentLabel />}
+        <UrgentCount count={client.urgentCount} />
         {inboxCount > 0 && (
           <span class="badge mentions" role="img" aria-label={t.unread(String(inboxCount))}>
             {inboxCount}

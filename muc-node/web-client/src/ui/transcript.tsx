@@ -37,7 +37,7 @@ function Welcome({ room }: { room: Room }) {
 function moveFocus(event: KeyboardEvent) {
   if (!arrowStep(event) || event.altKey) return;
   event.preventDefault();
-  const articles = [...(event.currentTarget as HTMLElement).querySelectorAll<HTMLElement>("article, summary")];
+  const articles = [...(event.currentTarget as HTMLElement).querySelectorAll<HTMLElement>("article, .notice summary")];
   const index = articles.findIndex((article) => article.contains(document.activeElement));
   (index < 0 ? articles.at(-1) : articles[index + arrowStep(event)])?.focus();
 }

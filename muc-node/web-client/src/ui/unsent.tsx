@@ -1,5 +1,6 @@
 // The messages in a room's outbox, and the files that are being uploaded.
 import type { ComponentChildren } from "preact";
+import type { Pending } from "../state/outbox";
 import type { Room } from "../state/room";
 import type { Upload } from "../state/uploads";
 import { t } from "../text/catalogue";
@@ -23,7 +24,7 @@ interface Props {
 
 /** Keeps the focus in the transcript when the button that has it disappears. */
 const keepingFocus = (action: () => void) => (event: Event) => {
-  (event.currentTarget as HTMLElement).closest<HTMLElement>(".transcript")?.focus();
+  (event.currentTarget as HTMLElement).closest<HTMLElement>(".transcript, .inbox")?.focus();
   action();
 };
 
@@ -51,14 +52,15 @@ function PendingMessage({ room, draft, problem, onRetry, discard, children }: Pr
   );
 }
 
-/** Describes a reaction or a deletion, and quotes its message. */
-function Amendment({ room, draft: { reaction, retracts } }: { room: Room; draft: Draft }) {
-  if (!reaction && !retracts) return null;
+/** Describes a reaction, a deletion or a mark, and quotes its message or names its alerts. */
+function Amendment({ room, draft: { reaction, retracts, mark } }: { room: Room; draft: Draft }) {
+  if (!reaction && !retracts && !mark) return null;
+  const action = mark ? t.pendingMarks.get(mark.kind) : t.pendingDeletion;
   const target = room.history.messages.find(({ id }) => id === (reaction?.id ?? retracts));
   return (
     <p class="quote">
-      <b>{reaction ? t.pendingReaction(reaction.emojis.join(" ")) : t.pendingDeletion}</b>
-      <span class="grow">{(target && summaryOf(target)) || t.earlierMessage}</span>
+      <b>{reaction ? t.pendingReaction(reaction.emojis.join(" ")) : action}</b>
+      <span class="grow">{mark?.label || (target && summaryOf(target)) || t.earlierMessage}</span>
     </p>
   );
 }
@@ -86,28 +88,33 @@ function PendingUpload({ room, item }: { room: Room; item: Upload }) {
   );
 }
 
+export function UnsentItem({ room, item }: { room: Room; item: Pending }) {
+  const { outbox, state } = room;
+  return (
+    <PendingMessage
+      room={room}
+      draft={item.draft}
+      problem={item.held}
+      onRetry={() => outbox.retry(item)}
+      discard={item.held || state !== "ready" ? { label: t.discard, run: () => outbox.remove(item.id) } : undefined}
+    >
+      <Amendment room={room} draft={item.draft} />
+      {item.draft.files?.map(({ name, url }) => (
+        <div key={url} class="file">
+          <FileRow name={name} />
+        </div>
+      ))}
+    </PendingMessage>
+  );
+}
+
 export function Unsent({ room }: { room: Room }) {
-  const { outbox, uploads, state } = room;
   return (
     <>
-      {outbox.noticeable.map((item) => (
-        <PendingMessage
-          key={item.id}
-          room={room}
-          draft={item.draft}
-          problem={item.held}
-          onRetry={() => outbox.retry(item)}
-          discard={item.held || state !== "ready" ? { label: t.discard, run: () => outbox.remove(item.id) } : undefined}
-        >
-          <Amendment room={room} draft={item.draft} />
-          {item.draft.files?.map(({ name, url }) => (
-            <div key={url} class="file">
-              <FileRow name={name} />
-            </div>
-          ))}
-        </PendingMessage>
+      {room.outbox.noticeable.map((item) => (
+        <UnsentItem key={item.id} room={room} item={item} />
       ))}
-      {uploads.items.map((item) => (
+      {room.uploads.items.map((item) => (
         <PendingUpload key={item} room={room} item={item} />
       ))}
     </>

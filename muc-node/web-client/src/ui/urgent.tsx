@@ -1,12 +1,7 @@
-// The labels of an urgent message, and the bar that leads to it.
-import { useEffect } from "preact/hooks";
-import { href } from "../browser/route";
-import type { Room } from "../state/room";
+// The labels of an urgent message.
+import type { AlertList } from "../state/alert-list";
 import { t } from "../text/catalogue";
-import { summaryOf } from "../text/format";
-import { AcknowledgeButton } from "./acknowledgement";
-import { Icon, IconButton } from "./icon";
-import { PersonName } from "./person-name";
+import { Icon } from "./icon";
 
 export function UrgentLabel() {
   return (
@@ -17,34 +12,22 @@ export function UrgentLabel() {
   );
 }
 
-export function ResolvedLabel() {
+export function UrgentCount({ count }: { count: number }) {
+  if (count === 0) return null;
   return (
-    <span class="resolved-label">
-      <Icon name="check" />
-      {t.resolved}
+    <span class="urgent-label" role="img" aria-label={t.urgentCount(count)}>
+      <Icon name="urgent" />
+      {count}
     </span>
   );
 }
 
-export function UrgentBar({ room }: { room: Room }) {
-  const { inbox, history } = room;
-  const { pinned } = inbox;
-  useEffect(() => {
-    if (pinned) void inbox.load([pinned]);
-  });
-  if (!pinned) return null;
-  const { id, entry } = pinned;
-  const loaded = history.messages.find(({ versions }) => versions.includes(id));
-  if (loaded && (loaded.removal || (history.following && loaded === history.messages.at(-1)))) return null;
-  const message = loaded ?? (entry && { ...entry, id, urgent: true as const });
+export function EndedLabel({ list }: { list: AlertList }) {
+  const state = list.listing.rows.some((row) => row.state === "closed") ? "closed" : "resolved";
   return (
-    <p class="urgent-bar">
-      <UrgentLabel />
-      <a class="grow" href={href({ room: room.jid, message: id })}>
-        {message && <PersonName person={room.authorOf(message)} />} {message ? summaryOf(message) : t.loading}
-      </a>
-      {message && <AcknowledgeButton room={room} message={message} />}
-      <IconButton icon="close" label={t.close} onClick={() => inbox.dismiss(id)} />
-    </p>
+    <span class="resolved-label">
+      <Icon name="check" />
+      {t.alertStates.get(state)}
+    </span>
   );
 }

@@ -37,13 +37,6 @@ export async function readArchive(link: Link, room: string, cursor: Cursor, max:
 
 export const reactionsTo = (ids: string[]): Values => ({ FORM_TYPE: [ns.MAM], [`{${ns.NOTICE}}reactions-to`]: ids });
 
-/** The archive has no filter for `<resolved/>`, but the text of a resolution usually has that word. */
-export const resolutionsBy = (occupant: string): Values => ({
-  FORM_TYPE: [ns.MAM],
-  [`{${ns.FULLTEXT}}fulltext`]: ["resolved"],
-  with: [occupant],
-});
-
 export interface Criteria {
   text: string;
   /** A nickname. */

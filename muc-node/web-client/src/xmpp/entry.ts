@@ -63,10 +63,14 @@ export interface Entry {
   reply?: { id: string; quote: string };
   mentioned?: Mention[];
   urgent?: true;
-  /** The message reports alerts, which a later message can resolve. */
+  /** The message reports alerts. */
   firing?: true;
-  /** The `senderId` of each of the author's urgent messages whose alerts have resolved. */
-  resolves?: string[];
+  /** The room's token for the message's alerts, or for the urgent message itself. */
+  scope?: string;
+  /** `scope` stands for a webhook's alerts. */
+  isCard?: true;
+  /** The entry can have changed the room's set of alerts. */
+  changesAlerts?: true;
   /** The sender has turned styling off (XEP-0393). */
   unstyled?: true;
   /** The hint of a message whose text and files are hidden until the reader asks for them (XEP-0382). It may be empty. */
@@ -78,6 +82,12 @@ export interface Entry {
   facts?: Fact[];
   removal?: Removal;
 }
+
+/** Only the room's set of alerts knows whether a message about alerts is still urgent. */
+export const isUrgentMessage = ({ urgent, firing }: Entry) => !!urgent && !firing;
+
+/** People acknowledge such a message as a whole. Without a scope, the room knows nothing of a message's alerts. */
+export const isPage = ({ urgent, firing, scope, isCard }: Entry) => !!urgent && !isCard && (!firing || !!scope);
 
 export const delayOf = (element: Element | undefined) =>
   Date.parse(attr(element?.getChild("delay", ns.DELAY), "stamp")) || undefined;
@@ -100,6 +110,7 @@ export function parseEntry(message: Element, at: number): Entry {
     at,
     writtenAt: delayOf(message),
     text: "",
+    ...(message.getChildByAttr("xmlns", ns.ALERTS) && { changesAlerts: true }),
     ...parseContent(message, nick),
   };
 }
@@ -140,14 +151,16 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
   const target = attr(message.getChild("replace", ns.CORRECT), "id") || undefined;
   const files = parseAttachments(message);
   const content = splitReply(message, text);
-  const resolves = message.getChildren("resolved", ns.ALERTS).map((element) => attr(element, "id"));
+  const firing = message.getChild("firing", ns.ALERTS);
+  const scope = attr(firing, "scope") || attr(message.getChild("urgent", ns.ALERTS), "id");
   return {
     kind: target ? "correction" : "text",
     target,
     mentioned: message.getChildren("mention", ns.NOTICE).map((mention) => parseMention(mention, text, files)),
     ...(isUrgent(message) && { urgent: true }),
-    ...(message.getChild("firing", ns.ALERTS) && { firing: true }),
-    ...(resolves.length > 0 && { resolves }),
+    ...(firing && { firing: true }),
+    ...(scope && { scope }),
+    ...(attr(firing, "scope") && { isCard: true }),
     ...(message.getChild("unstyled", ns.STYLING) && { unstyled: true }),
     ...(message.getChild("spoiler", ns.SPOILER) && { spoiler: childText(message, "spoiler").trim() }),
     ...content,

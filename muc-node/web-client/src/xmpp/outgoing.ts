@@ -1,5 +1,6 @@
 // Builds the messages that the user sends.
 import { t } from "../text/catalogue";
+import { type Mark, markContent } from "./alerts";
 import * as ns from "./ns";
 import { type Element, xml } from "./stanza";
 
@@ -22,6 +23,8 @@ export interface Draft {
   reaction?: { id: string; emojis: string[] };
   /** The draft deletes the message with this stanza id, and has no text. */
   retracts?: string;
+  /** The draft acknowledges or closes alerts, and has no text. */
+  mark?: Mark;
 }
 
 const codePoints = (text: string) => [...text].length;
@@ -75,6 +78,7 @@ function retractionContent(id: string) {
 
 export function draftContent(room: string, draft: Draft) {
   if (draft.reaction) return reactionContent(draft.reaction.id, draft.reaction.emojis);
+  if (draft.mark) return [...markContent(draft.mark), xml("store", { xmlns: ns.HINTS })];
   if (draft.retracts) return [...retractionContent(draft.retracts), ...(draft.urgent ? [urgencyHeader()] : [])];
   return textContent(room, draft);
 }

@@ -33,6 +33,13 @@ stories! {
         never_shows_the_previous_cache,
         guest_link_opens_its_room_and_nothing_else,
     }
+    alerts {
+        alert_stays_in_the_inbox_until_it_is_acknowledged,
+        card_shows_the_present_state,
+        storm_is_acknowledged_at_once,
+        person_outside_the_room_follows,
+        acknowledgement_outlasts_an_outage,
+    }
     conversations {
         waits_in_the_room_list,
         block_stops_it_until_it_is_lifted,
