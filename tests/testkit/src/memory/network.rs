@@ -291,7 +291,8 @@ impl Network {
         self.now = end;
     }
 
-    fn next_event(&self) -> Option<Duration> {
+    /// The time of the next arrival, timer or restart.
+    pub fn next_event(&self) -> Option<Duration> {
         let arrivals = self.wires.values().filter_map(|wire| Some(wire.front()?.0));
         let timers = self.sites.iter().filter_map(MemorySite::next_deadline);
         arrivals.chain(timers).chain(self.restarts.values().copied()).min()

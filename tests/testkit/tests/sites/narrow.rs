@@ -1,8 +1,10 @@
 //! The narrow simulator: one room on three or four sites, through outages, losses of data and recoveries, or through
-//! deliberate deletions and withdrawals. One oracle judges the result. A failing plan is shrunk and printed, and belongs in `regressions` once it passes.
+//! deliberate deletions and withdrawals. Some plans add alerts. One oracle judges the result. A failing plan is shrunk and
+//! printed, and belongs in `regressions` once it passes.
 //!
 //! `SEED=7` runs that seed, and traces the shrunk plan if it fails. `SEEDS=800` runs 800 seeds, starting at `SEED` or 0.
 
+mod alerts;
 mod deliberate;
 mod equal;
 mod fleet;
@@ -16,16 +18,22 @@ use std::panic::catch_unwind;
 use fleet::Fleet;
 use oracle::{Excuse, Failure};
 use plan::Plan;
+use warren_room::FaultInjection;
 
 /// Shrinking takes a hundred runs, and the first few failures of a kind usually show every cause.
 const MAX_SHRUNK_FAILURES: usize = 4;
 
 fn run(plan: &Plan, is_traced: bool) -> Result<Vec<Excuse>, Failure> {
+    run_with_faults(plan, FaultInjection::default(), is_traced)
+}
+
+fn run_with_faults(plan: &Plan, faults: FaultInjection, is_traced: bool) -> Result<Vec<Excuse>, Failure> {
     let judge = || {
-        let mut fleet = Fleet::new(plan.shape);
+        let mut fleet = Fleet::with_faults(plan.shape, faults);
         fleet.network.verbose = is_traced;
         plan.steps.iter().for_each(|step| fleet.perform(*step));
-        oracle::judge(&mut fleet)
+        let result = oracle::judge(&mut fleet);
+        fleet.alerts.failure.map_or(result, Err)
     };
     catch_unwind(judge).unwrap_or_else(|_| Err(Failure { kind: "panic", details: String::new() }))
 }
@@ -38,6 +46,11 @@ fn every_site_ends_with_what_any_site_has_kept() {
 #[test]
 fn every_equal_site_does_so_without_an_administrator() {
     run_seeds(Plan::draw_equal);
+}
+
+#[test]
+fn every_site_pages_for_the_open_critical_alerts_that_it_has() {
+    run_seeds(Plan::draw_alerts);
 }
 
 fn run_seeds(draw: fn(u64) -> Plan) {

@@ -39,7 +39,7 @@ pub struct Deliberate {
     doomed: Option<BTreeSet<usize>>,
 }
 
-fn accounts_of(site: usize) -> String {
+pub fn accounts_of(site: usize) -> String {
     format!("direct.s{site}.lit")
 }
 
@@ -268,8 +268,8 @@ impl Fleet {
             }
             let mut pages = BTreeSet::new();
             let first_attempts = self.network.sites[site].pushes.iter().map(|push| &push.notification);
-            for page in first_attempts.filter(|it| it.is_urgent && it.attempt == 1) {
-                if !pages.insert(&page.text) && !self.restarts.contains(&site) {
+            for page in first_attempts.filter(|it| it.is_urgent && !it.is_alert && it.attempt == 1) {
+                if !pages.insert(&page.text) && !self.restarts.contains(&site) && !self.alerts.has_withdrawals {
                     return fail("message paged twice", format!("{} on site {site}", page.text));
                 }
             }

@@ -11,11 +11,13 @@ use warren_model::{
 };
 use warren_node::Input;
 use warren_node::admin::Command;
+use warren_room::FaultInjection;
 use warren_room::payload::{Message, Payload};
 use warren_store::Model;
 use warren_testkit::memory::{Links, Network};
 use warren_xmpp::{Content, Stanza, ns};
 
+use super::alerts::Alerts;
 use super::deliberate::Deliberate;
 use super::equal::{self, Equal};
 use super::plan::{Shape, Step};
@@ -23,6 +25,9 @@ use crate::federation::files::fleet::{BASE_URL, File};
 use crate::federation::world::{domain, room, user};
 
 const CLOCK_ERROR: Duration = Duration::from_hours(2);
+/// The offset of a clock that is right. Even one that is behind shows a time after the sites were paired.
+pub const TRUE_CLOCK_OFFSET: Duration = CLOCK_ERROR.saturating_mul(2);
+const PUSH_RETRY: Duration = Duration::from_secs(10);
 /// Before the plan, each site writes a message with this number plus its own.
 pub const FIRST_GREETING: usize = 1000;
 /// The hub writes these during [`Step::Withdraw`], so they fill the join history. It writes two more afterwards.
@@ -58,6 +63,7 @@ pub struct Fleet {
     pub released: BTreeSet<Box<str>>,
     pub deliberate: Deliberate,
     pub equal: Equal,
+    pub alerts: Alerts,
     pub recoveries: usize,
 }
 
@@ -67,6 +73,10 @@ pub fn number_of(id: Option<&str>) -> Option<usize> {
 
 impl Fleet {
     pub fn new(shape: Shape) -> Self {
+        Self::with_faults(shape, FaultInjection::default())
+    }
+
+    pub fn with_faults(shape: Shape, faults: FaultInjection) -> Self {
         let mut network = Network::new(Links::Jittery);
         network.verbose = false;
         network.records_presence = false;
@@ -85,10 +95,15 @@ impl Fleet {
             released: BTreeSet::new(),
             deliberate: Deliberate::default(),
             equal: Equal::default(),
+            alerts: Alerts::default(),
             recoveries: 0,
         };
         let sites = 0..shape.sites();
         sites.clone().for_each(|site| fleet.network.add_site(&format!("s{site}.lit"), 1));
+        for site in sites.clone().filter(|_| faults != FaultInjection::default()) {
+            fleet.network.sites[site].faults = faults;
+            fleet.network.restart(site);
+        }
         sites.clone().rev().for_each(|site| fleet.configure(site));
         fleet.wait(30);
         for site in sites.clone() {
@@ -97,8 +112,7 @@ impl Fleet {
         }
         assert_eq!(fleet.written.len(), shape.sites());
         fleet.wait(10);
-        // Even a clock that is behind shows a time after the sites were paired.
-        fleet.network.clock_offsets = vec![CLOCK_ERROR * 2; shape.sites()];
+        fleet.network.clock_offsets = vec![TRUE_CLOCK_OFFSET; shape.sites()];
         fleet.network.sites.iter_mut().for_each(|site| site.has_random_epochs = true);
         fleet.backups = sites.map(|site| fleet.network.back_up(site)).collect();
         fleet
@@ -122,6 +136,7 @@ impl Fleet {
             self.equal.adapt(count, site, &mut service, &mut config);
         }
         self.deliberate.adapt(self.shape, site, &mut service, &mut peers, &mut config);
+        self.alerts.adapt(&mut config);
         let is_declared = match self.shape {
             Shape::Star | Shape::Standby => site == 0,
             Shape::Candidates | Shape::Equal(_) => !self.equal.undeclared.contains(&site),
@@ -170,7 +185,7 @@ impl Fleet {
     }
 
     pub fn wait(&mut self, seconds: u64) {
-        self.network.advance(Duration::from_secs(seconds));
+        self.advance(Duration::from_secs(seconds));
     }
 
     pub fn perform(&mut self, step: Step) {
@@ -179,7 +194,12 @@ impl Fleet {
         }
         match step {
             // A join would create another room.
-            Step::Say(site, _) | Step::Post(site, _) | Step::Remove(site, _) | Step::DestroyOn(site)
+            Step::Say(site, _)
+            | Step::Post(site, _)
+            | Step::Remove(site, _)
+            | Step::DestroyOn(site)
+            | Step::Notify(site, ..)
+            | Step::Respond(site, ..)
                 if self.equal.undeclared.contains(&site) => {}
             Step::Say(site, number) => self.write(site, number, None),
             Step::Post(site, number) => {
@@ -187,7 +207,7 @@ impl Fleet {
                 self.write(site, number, Some(file));
             }
             Step::Remove(site, number) => self.remove(site, number),
-            Step::Wait(millis) => self.network.advance(Duration::from_millis(millis)),
+            Step::Wait(millis) => self.advance(Duration::from_millis(millis)),
             Step::Cut(a, b) => self.cut(a, b),
             Step::Mute(a, b) if self.shape.is_equal() => {
                 self.mute(a, b);
@@ -197,18 +217,21 @@ impl Fleet {
             Step::Mute(a, b) => self.mute(a, b),
             Step::Isolate(site) => self.peers_of(site).for_each(|other| self.cut(site, other)),
             Step::Heal(site) => self.peers_of(site).for_each(|other| self.network.heal(site, other)),
-            Step::Restart(site) => self.restart(site, self.network.clock_offsets[site].max(CLOCK_ERROR * 2)),
+            Step::Restart(site) => self.restart(site, self.network.clock_offsets[site].max(TRUE_CLOCK_OFFSET)),
             Step::RestartBehind(site) => {
                 self.wrong_clocks.insert(site);
                 self.restart(site, CLOCK_ERROR);
             }
-            Step::BackUp(site) => self.backups[site] = self.network.back_up(site),
+            Step::BackUp(site) => {
+                self.backups[site] = self.network.back_up(site);
+                self.alerts.on_backup(site);
+            }
             Step::Restore(site) => {
                 self.restores.insert(site);
-                self.replace_store(site, self.backups[site].clone());
+                self.replace_store(site, Some(self.backups[site].clone()));
             }
             Step::Rebuild(site) => {
-                self.replace_store(site, Model::default());
+                self.replace_store(site, None);
                 self.rebuilt.insert(site);
             }
             Step::Withdraw => self.withdraw(),
@@ -224,8 +247,14 @@ impl Fleet {
             Step::Undeclare(site) => self.undeclare(site),
             Step::Declare(site) => self.declare(site),
             Step::EditList(site) => self.edit_list(site),
+            Step::EnableAlerts => self.enable_alerts(),
+            Step::Notify(site, change, key) => self.notify(site, change, key),
+            Step::Respond(site, response, row) => self.respond(site, response, row),
+            Step::StopPush(site) => self.network.sites[site].push_retry_after = Some(PUSH_RETRY),
+            Step::StartPush(site) => self.network.sites[site].push_retry_after = None,
         }
         self.network.route_output();
+        self.observe();
     }
 
     fn withdraw(&mut self) {
@@ -267,6 +296,7 @@ impl Fleet {
 
     fn restart(&mut self, site: usize, clock_offset: Duration) {
         self.restarts.insert(site);
+        self.alerts.on_restart(site, self.network.now);
         self.network.clock_offsets[site] = clock_offset;
         self.network.restart(site);
         self.read_accounts(site);
@@ -276,7 +306,7 @@ impl Fleet {
         }
     }
 
-    fn replace_store(&mut self, site: usize, store: Model) {
+    fn replace_store(&mut self, site: usize, backup: Option<Model>) {
         self.losses.insert(site);
         for message in self.written.values_mut() {
             message.losses.insert(site);
@@ -284,7 +314,8 @@ impl Fleet {
         // A store cannot be replaced within a millisecond.
         self.network.sites[site].crash();
         self.wait(1);
-        self.network.sites[site].store().restore(store);
+        self.alerts.on_loss(site, backup.is_some());
+        self.network.sites[site].store().restore(backup.unwrap_or_default());
         self.restart(site, self.network.clock_offsets[site]);
         self.configure(site);
     }
@@ -322,12 +353,15 @@ impl Fleet {
 
     /// Joins as the site's user, unless that user is an occupant.
     pub fn join(&mut self, site: usize) {
-        let from = user(site, 0);
+        self.join_as(site, &user(site, 0), &format!("s{site}"));
+    }
+
+    pub fn join_as(&mut self, site: usize, from: &str, nick: &str) {
         let to = room(site);
         let roster = self.network.sites[site].nodes().find_map(|node| Some(node.room(&to)?.roster()));
         if !roster.is_some_and(|roster| roster.iter().any(|(_, jid, ..)| jid.as_str() == from)) {
             let join = format!("<x xmlns='{}'><history maxstanzas='0'/></x>", ns::MUC);
-            self.network.inject(site, &format!("<presence from='{from}' to='{to}/s{site}'>{join}</presence>"));
+            self.network.inject(site, &format!("<presence from='{from}' to='{to}/{nick}'>{join}</presence>"));
             self.network.route_output();
         }
     }
@@ -335,7 +369,11 @@ impl Fleet {
     /// Sends a stanza as the site's user, who first joins if necessary. Returns what the user gets at once.
     fn send(&mut self, site: usize, name: &str, attributes: &str, children: &str) -> &[Stanza] {
         self.join(site);
-        let (from, to) = (user(site, 0), room(site));
+        self.send_as(site, &user(site, 0), name, attributes, children)
+    }
+
+    pub fn send_as(&mut self, site: usize, from: &str, name: &str, attributes: &str, children: &str) -> &[Stanza] {
+        let to = room(site);
         let before = self.network.to_users.len();
         self.network.inject(site, &format!("<{name} from='{from}' to='{to}' {attributes}>{children}</{name}>"));
         self.network.route_output();

@@ -82,7 +82,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         fleet.finish_rollout()?;
     }
     // A message that is in flight may be the last copy.
-    fleet.network.advance(Duration::from_millis(400));
+    fleet.advance(Duration::from_millis(400));
     let kept = kept(fleet);
     let mut excuses = BTreeSet::new();
     let is_lost = |number: &usize| !kept.messages.contains(number) && !fleet.deliberate.may_be_gone(*number);
@@ -93,6 +93,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         excuses.insert(Excuse::LostEverywhere);
     }
     sites.clone().for_each(|site| fleet.perform(Step::Heal(site)));
+    sites.clone().for_each(|site| fleet.perform(Step::StartPush(site)));
     let mut result = Ok(());
     for round in 0..MAX_ROUNDS {
         fleet.wait(ROUND_SECONDS - 60);
@@ -129,6 +130,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
     fleet.check_after_audit()?;
     sites.clone().try_for_each(|site| check_shown(fleet, site, &kept))?;
     check_repairs(fleet)?;
+    fleet.check_alerts()?;
     Ok(excuses.into_iter().collect())
 }
 

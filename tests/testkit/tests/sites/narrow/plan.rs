@@ -4,6 +4,8 @@ use warren_testkit::rng::Rng;
 
 /// The number of the first message that a [`Step::Interrupt`] writes.
 pub const FIRST_SECRET: usize = 3000;
+/// The keys below this one name one alert each. This one names so many that they need several log entries.
+pub const STORM: usize = 9;
 const MAX_SKEW_SECONDS: u64 = 90;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,6 +51,32 @@ pub enum Cause {
     Password,
     /// The room's FederatedRoom is deleted, and the room is retained.
     DeletedResource,
+}
+
+/// What a monitoring system reports about an alert, in a notification that lists the alert's whole group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Change {
+    /// The alert begins. If it was firing, its end is never reported.
+    Fire,
+    /// The alert fires with the start that it has on another site.
+    Share,
+    Repeat,
+    Resolve,
+    /// The notification omits the alert.
+    Unlist,
+}
+
+/// What a person on call does about a row of the list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Response {
+    Acknowledge,
+    AcknowledgeAll,
+    /// Acknowledges by a reaction to the row's message.
+    React,
+    /// Takes the last acknowledgement back, by the same means.
+    Withdraw,
+    Close,
+    CloseAll,
 }
 
 /// The first number is a site, unless stated otherwise.
@@ -99,6 +127,15 @@ pub enum Step {
     Declare(usize),
     /// The equal site removes the last site from its list, or adds it again.
     EditList(usize),
+    /// Like `EnablePages`, and each declared room gets a webhook. All sites are then backed up. Only a first step.
+    EnableAlerts,
+    /// The site's webhook gets a notification about the alert with this key.
+    Notify(usize, Change, usize),
+    /// The site's person on call responds to the row with this number, modulo the length of the list.
+    Respond(usize, Response, usize),
+    /// The site's push service fails.
+    StopPush(usize),
+    StartPush(usize),
 }
 
 #[derive(Clone, Debug)]
@@ -119,8 +156,37 @@ impl Plan {
         let mut rng = Rng::new(seed);
         let shape = Shape::Equal(3 + usize::from(rng.below(4) == 0));
         let draw = if rng.below(3) == 0 { Self::draw_deliberate } else { Self::draw_losses };
+        draw(shape, &mut rng).with_rollouts(&mut rng)
+    }
+
+    /// A plan with losses, for any shape, in which alerts replace most of the chat.
+    pub fn draw_alerts(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        let shapes =
+            [Shape::Star, Shape::Standby, Shape::Candidates, Shape::Equal(3), Shape::Equal(3), Shape::Equal(4)];
+        let shape = shapes[rng.index(shapes.len())];
+        let mut plan = Self::draw_losses(shape, &mut rng);
+        if shape.is_equal() {
+            plan = plan.with_rollouts(&mut rng);
+        }
+        let mut steps = vec![Step::EnableAlerts];
+        for step in plan.steps {
+            match step {
+                Step::Withdraw => {}
+                Step::Say(..) if rng.below(3) > 0 => draw_alert_steps(shape, &mut rng, &mut steps),
+                _ => steps.push(step),
+            }
+            if rng.below(3) == 0 {
+                draw_alert_steps(shape, &mut rng, &mut steps);
+            }
+        }
+        Self { shape, steps }
+    }
+
+    fn with_rollouts(self, rng: &mut Rng) -> Self {
+        let shape = self.shape;
         let mut steps = Vec::new();
-        for step in draw(shape, &mut rng).steps {
+        for step in self.steps {
             let site = rng.index(shape.sites());
             match step {
                 Step::Withdraw | Step::Recover(_) | Step::EndRecovery(_) | Step::Interrupt(..) => {}
@@ -240,6 +306,48 @@ impl Plan {
             }
         }
         self
+    }
+}
+
+fn draw_alert_steps(shape: Shape, rng: &mut Rng, steps: &mut Vec<Step>) {
+    // Only a declared room has a webhook.
+    let senders = if matches!(shape, Shape::Star | Shape::Standby) { 1 } else { shape.sites() };
+    let site = rng.index(shape.sites());
+    let sender = rng.index(senders);
+    let row = rng.index(100);
+    let fired: Vec<_> = steps
+        .iter()
+        .filter_map(|step| match *step {
+            Step::Notify(site, Change::Fire | Change::Share, key) => Some((site, key)),
+            _ => None,
+        })
+        .collect();
+    let (origin, key) = fired.iter().rev().nth(rng.index(4)).copied().unwrap_or((sender, 1));
+    let responder = steps.iter().rev().find_map(|step| match *step {
+        Step::Respond(site, ..) => Some(site),
+        _ => None,
+    });
+    match rng.below(60) {
+        0..=13 => steps.push(Step::Notify(sender, Change::Fire, rng.index(STORM))),
+        14 => steps.push(Step::Notify(sender, Change::Fire, STORM)),
+        15 | 16 => {
+            // More changes than a webhook may log at once.
+            let changes = [Change::Fire, Change::Fire, Change::Resolve, Change::Unlist];
+            steps.extend((0..14).map(|_| Step::Notify(sender, changes[rng.index(changes.len())], rng.index(STORM))));
+        }
+        17 | 18 => steps.push(Step::Notify(origin, Change::Fire, key)),
+        19..=23 => steps.push(Step::Notify(sender, Change::Share, key)),
+        24..=27 => steps.push(Step::Notify(origin, Change::Repeat, key)),
+        28..=34 => steps.push(Step::Notify(origin, Change::Resolve, key)),
+        35..=37 => steps.push(Step::Notify(origin, Change::Unlist, key)),
+        38..=41 => steps.push(Step::Respond(site, Response::Acknowledge, row)),
+        42..=45 => steps.push(Step::Respond(site, Response::React, row)),
+        46 | 47 => steps.push(Step::Respond(site, Response::AcknowledgeAll, row)),
+        48..=51 => steps.push(Step::Respond(responder.unwrap_or(site), Response::Withdraw, row)),
+        52 | 53 => steps.push(Step::Respond(site, Response::Close, row)),
+        54 => steps.push(Step::Respond(site, Response::CloseAll, row)),
+        55 | 56 => steps.push(Step::StopPush(site)),
+        _ => steps.push(Step::StartPush(site)),
     }
 }
 
