@@ -22,6 +22,7 @@ alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m2'><body>!URGENT: Fire</body>
     <origin-id xmlns='urn:xmpp:sid:0' id='o1'/>
     <headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>
+    <urgent xmlns='urn:warren:alerts:0' id='{*}'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m2}'/></message>
 # A repeat is recognised, although the room has added the header to the original.
 alice sends
@@ -31,6 +32,7 @@ alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m2'><body>!URGENT: Fire</body>
     <origin-id xmlns='urn:xmpp:sid:0' id='o1'/>
     <headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>
+    <urgent xmlns='urn:warren:alerts:0' id='{*}'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m2}'/></message>
 alice sends
   <message type='groupchat' to='rabbithole@rooms.wonderland.lit' id='m3'><body>!urgently</body></message>

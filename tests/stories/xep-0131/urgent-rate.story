@@ -23,6 +23,7 @@ alice sends
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m5'><body>Fire</body>
     <headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>
+    <urgent xmlns='urn:warren:alerts:0' id='{*}'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m5}'/></message>
 swallow
 alice sends
@@ -55,6 +56,7 @@ hatter sends
 hatter receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Hatter' id='m7'><body>Fire</body>
     <headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>
+    <urgent xmlns='urn:warren:alerts:0' id='{*}'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m7}'/></message>
 swallow
 time 12s
@@ -64,5 +66,6 @@ alice sends
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m8'><body>Fire</body>
     <headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>
+    <urgent xmlns='urn:warren:alerts:0' id='{*}'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m8}'/></message>
 swallow

@@ -15,6 +15,7 @@ dodo sends
 dodo receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Dodo' id='m1'><body>Fire</body>
     <headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>
+    <urgent xmlns='urn:warren:alerts:0' id='{*}'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m1}'/></message>
 swallow
 
@@ -40,6 +41,7 @@ hatter sends
 hatter receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Hatter' id='m3'><body>Fire</body>
     <headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>
+    <urgent xmlns='urn:warren:alerts:0' id='{*}'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m3}'/></message>
 swallow
 
@@ -63,6 +65,7 @@ alice sends
 alice receives
   <message type='groupchat' from='rabbithole@rooms.wonderland.lit/Alice' id='m5'><body>Fire</body>
     <headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>
+    <urgent xmlns='urn:warren:alerts:0' id='{*}'/>
     <stanza-id xmlns='urn:xmpp:sid:0' by='rabbithole@rooms.wonderland.lit' id='{m5}'/></message>
 swallow
 
