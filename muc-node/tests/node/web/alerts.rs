@@ -99,7 +99,7 @@ async fn only_the_names_of_an_urgent_alert_itself_narrow_its_page() {
     for (summary, is_narrowed) in [("db1 is down", false), ("@Ann db2 is down", true)] {
         post(&site, &json!({"alerts": [warning, alert("firing", "critical", summary)]})).await;
         let page = ann.skip_to("<body>").await;
-        assert!(page.contains(URGENT) && page.contains("<to>ann@example.test</to>") == is_narrowed, "{page}");
+        assert!(page.contains(URGENT) && page.contains("<to name='") == is_narrowed, "{page}");
     }
 }
 
@@ -228,7 +228,7 @@ async fn default_message_of_grafana_neither_hides_a_critical_alert_nor_narrows_i
     body["title"] = "[FIRING:13, RESOLVED:1] ".into();
     body["message"] = format!("**Firing**\n{}\n\n**Resolved**\n{}", list(&alerts[..13]), list(&alerts[13..])).into();
     let [page] = messages("alerts", [body]).await;
-    assert!(page.contains("<body>[FIRING:13]\n- Down") && page.contains(URGENT) && !page.contains("<to>"), "{page}");
+    assert!(page.contains("<body>[FIRING:13]\n- Down") && page.contains(URGENT) && !page.contains("<to "), "{page}");
 }
 
 #[tokio::test]
