@@ -153,7 +153,7 @@ pub fn is_awake(room: &RoomHarness) -> bool {
 
 /// Whether any stored record contains `text`.
 pub fn records_contain(room: &RoomHarness, text: &str) -> bool {
-    let records = room.store.load_room(room.room.jid(), 0).unwrap().records;
+    let records = room.store.load_room(room.room.jid(), warren_room::HISTORY_WINDOW).unwrap().records;
     records.iter().any(|record| record.body.windows(text.len()).any(|part| part == text.as_bytes()))
 }
 
