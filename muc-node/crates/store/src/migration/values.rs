@@ -3,6 +3,7 @@
 //! It edits untyped values, so that a later change of a stored type cannot change its result. Repeating it is harmless.
 //! A value that cannot be decoded stays as it is.
 
+mod alerts;
 mod configs;
 mod records;
 
@@ -43,7 +44,7 @@ type Records = BTreeMap<String, Value>;
 enum Stage {
     RoomsAfter(i64),
     Objects,
-    Done,
+    Alerts,
 }
 
 /// The progress of the step. The backend runs [`Self::queries`], passes the results to [`Self::convert`], and executes
@@ -54,29 +55,36 @@ pub struct Conversion {
     now: u64,
     /// The rooms that release 83d0614 has used, each with whether it has a peering.
     legacy_rooms: BTreeMap<String, bool>,
+    alerts: alerts::Conversion,
 }
 
 impl Conversion {
     #[expect(clippy::disallowed_methods, reason = "a migration is not part of the deterministic core")]
     pub fn start() -> Self {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-        Self { stage: Stage::RoomsAfter(-1), now: u64::try_from(now).unwrap_or(0), legacy_rooms: BTreeMap::new() }
+        Self {
+            stage: Stage::RoomsAfter(-1),
+            now: u64::try_from(now).unwrap_or(0),
+            legacy_rooms: BTreeMap::new(),
+            alerts: alerts::Conversion::default(),
+        }
     }
 
     pub fn queries(&self) -> Option<Vec<Statement<'static>>> {
         match self.stage {
             Stage::RoomsAfter(id) => Some([ROOMS, RECORDS].map(|it| Statement::new(it, [sql::Value::Int(id)])).into()),
             Stage::Objects => Some(vec![Statement::new(OBJECTS, [])]),
-            Stage::Done => None,
+            Stage::Alerts => self.alerts.queries(self.now),
         }
     }
 
     pub fn convert(&mut self, results: Vec<Vec<Columns>>) -> Result<Vec<Statement<'static>>, Corrupt> {
         let mut results = results.into_iter();
-        let rows = results.next().unwrap_or_default();
+        let mut next = || results.next().unwrap_or_default();
         match self.stage {
-            Stage::RoomsAfter(_) => self.convert_rooms(rows, results.next().unwrap_or_default()),
-            Stage::Objects | Stage::Done => self.convert_objects(rows),
+            Stage::RoomsAfter(_) => self.convert_rooms(next(), next()),
+            Stage::Objects => self.convert_objects(next()),
+            Stage::Alerts => self.alerts.convert(results, self.now),
         }
     }
 
@@ -124,7 +132,7 @@ impl Conversion {
     }
 
     fn convert_objects(&mut self, objects: Vec<Columns>) -> Result<Vec<Statement<'static>>, Corrupt> {
-        self.stage = Stage::Done;
+        self.stage = Stage::Alerts;
         let mut writes = Vec::new();
         for mut row in objects {
             let kind = sql::Value::Int(row.get()?);
