@@ -17,7 +17,7 @@ const MAX_PASSING_STANZAS: u8 = 7;
 
 const CONTROL: usize = 0;
 const URGENT: usize = 1;
-const REACTION: usize = 2;
+const ALERT: usize = 2;
 const LIVE: usize = 3;
 /// The lanes of the ordered streams, with the highest precedence first.
 const ORDERED: [usize; 3] = [4, 5, 6];
@@ -73,7 +73,7 @@ impl<T> PeerQueue<T> {
         let lane = match class {
             PeerClass::Control => CONTROL,
             PeerClass::Urgent => URGENT,
-            PeerClass::Reaction => REACTION,
+            PeerClass::Alert => ALERT,
             PeerClass::Live => LIVE,
             // Files have their own queue.
             PeerClass::Ordered | PeerClass::Preview | PeerClass::File => {
@@ -101,7 +101,7 @@ impl<T> PeerQueue<T> {
 
     /// The lane of the next item apart from control traffic.
     fn next_message_lane(&self) -> Option<usize> {
-        let overtaking = [URGENT, REACTION, LIVE].into_iter().find(|lane| !self.lanes[*lane].is_empty());
+        let overtaking = [URGENT, ALERT, LIVE].into_iter().find(|lane| !self.lanes[*lane].is_empty());
         let ordered = self.next_ordered_lane();
         let deficit = if overtaking == Some(URGENT) { self.urgent_deficit } else { self.deficit };
         if deficit >= OVERTAKING_BURST_BYTES { ordered.or(overtaking) } else { overtaking.or(ordered) }
@@ -115,8 +115,8 @@ impl<T> PeerQueue<T> {
     pub(crate) fn overtaking_class(&self) -> Option<PeerClass> {
         match self.next_message_lane()? {
             URGENT => Some(PeerClass::Urgent),
-            // Several waiting reactions stay within the window, so that they do not delay an urgent message.
-            REACTION if self.lanes[REACTION].iter().nth(1).is_none() => Some(PeerClass::Reaction),
+            // Several waiting alerts or reactions stay within the window, so that they do not delay an urgent message.
+            ALERT if self.lanes[ALERT].iter().nth(1).is_none() => Some(PeerClass::Alert),
             LIVE => Some(PeerClass::Live),
             _ => None,
         }

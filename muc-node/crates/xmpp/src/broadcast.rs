@@ -47,10 +47,10 @@ pub struct LinkActivity {
 pub enum PeerClass {
     /// Small stanzas whose meaning does not depend on the room's earlier output, such as acknowledgements.
     Control,
-    /// Urgent messages that pass the backlog.
+    /// People's urgent messages that pass the backlog.
     Urgent,
-    /// Reactions to urgent messages that pass the backlog, and their receipts.
-    Reaction,
+    /// Critical alerts, their ends and acknowledgements that pass the backlog, and the receipts for reactions.
+    Alert,
     /// Other new messages that pass the backlog.
     Live,
     /// The room's ordered stream, which includes the backlog.

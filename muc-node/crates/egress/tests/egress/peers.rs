@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use warren_egress::LinkReport;
 use warren_model::{PeerConfig, PeerTimers, RoomId};
-use warren_xmpp::broadcast::PeerClass::{self, Control, File, Live, Ordered, Preview, Reaction, Urgent};
+use warren_xmpp::broadcast::PeerClass::{self, Alert, Control, File, Live, Ordered, Preview, Urgent};
 use warren_xmpp::broadcast::{Output, Precedence};
 
 use crate::world::{World, settings};
@@ -135,7 +135,7 @@ fn failed_connection_drops_urgent_stanzas_too() {
 
 #[test]
 fn backlog_keeps_a_quarter_of_the_link_under_a_flood() {
-    for class in [Urgent, Reaction, Live] {
+    for class in [Urgent, Alert, Live] {
         let mut world = World::with_compact_link();
         for _ in 0..600 {
             world.send_to_peer(1, "old");
@@ -150,12 +150,12 @@ fn backlog_keeps_a_quarter_of_the_link_under_a_flood() {
 fn only_a_single_waiting_reaction_may_exceed_the_window() {
     let mut world = World::with_compact_link();
     world.send_to_peer(1, "old");
-    world.send_to_peer_as(1, Reaction, "first");
-    assert_eq!(world.egress.overtaking_class(PEER), Some(Reaction));
-    world.send_to_peer_as(2, Reaction, "second");
+    world.send_to_peer_as(1, Alert, "first");
+    assert_eq!(world.egress.overtaking_class(PEER), Some(Alert));
+    world.send_to_peer_as(2, Alert, "second");
     assert_eq!(world.egress.overtaking_class(PEER), None);
     assert_eq!(world.write_to_peer(1), ["first"]);
-    assert_eq!(world.egress.overtaking_class(PEER), Some(Reaction));
+    assert_eq!(world.egress.overtaking_class(PEER), Some(Alert));
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn flood_of_reactions_never_delays_an_urgent_message() {
     let mut world = World::with_compact_link();
     for _ in 0..600 {
         world.send_to_peer(1, "old");
-        world.send_to_peer_as(1, Reaction, "ack");
+        world.send_to_peer_as(1, Alert, "ack");
     }
     world.write_to_peer(300);
     for _ in 0..8 {

@@ -9,6 +9,7 @@
 //! With each of them, the state of another part changes only through the functions that this part exports.
 
 use jid::{BareJid, Jid};
+use warren_alerts::Set;
 use warren_federation::Policy;
 use warren_model::Now;
 use warren_xmpp::broadcast::PeerClass;
@@ -75,6 +76,7 @@ pub(crate) struct Sender<'a> {
     pub(super) log: &'a RoomLog,
     pub(super) occupants: &'a Occupants,
     pub(super) affiliations: &'a Affiliations,
+    pub(super) alerts: &'a Set,
     pub(super) hooks: &'a TestHooks,
     pub(super) delivery: &'a mut Delivery,
     pub(super) federation: &'a mut FederationState,
@@ -84,8 +86,9 @@ pub(crate) struct Sender<'a> {
 
 impl<'a> Sender<'a> {
     pub(super) fn reborrow(&mut self) -> Sender<'_> {
-        let Self { info, log, occupants, affiliations, hooks, delivery, federation, peer_features, outbox } = self;
-        Sender { info, log, occupants, affiliations, hooks, delivery, federation, peer_features, outbox }
+        let Self { info, log, occupants, affiliations, alerts, hooks, delivery, federation, peer_features, outbox } =
+            self;
+        Sender { info, log, occupants, affiliations, alerts, hooks, delivery, federation, peer_features, outbox }
     }
 
     pub(super) fn view(&self) -> RoomView<'a> {
@@ -143,7 +146,8 @@ pub(crate) struct PeerFeature<'a, S> {
 
 impl<'a, S> PeerFeature<'a, S> {
     fn new(room: Sender<'a>, select: fn(&mut PeerFeatures) -> &mut S) -> Self {
-        let Sender { info, log, occupants, affiliations, hooks, delivery, federation, peer_features, outbox } = room;
+        let Sender { info, log, occupants, affiliations, hooks, delivery, federation, peer_features, outbox, .. } =
+            room;
         let room = FederationView { info, log, occupants, affiliations, delivery, federation, hooks };
         Self { state: select(peer_features), room, now: outbox.now(), outbox }
     }
@@ -178,8 +182,21 @@ pub(super) fn send_control_as(info: &RoomInfo, outbox: &mut Outbox, peer: &BareJ
 
 impl Room {
     pub(super) fn sender(&mut self) -> Sender<'_> {
-        let Self { info, log, occupants, affiliations, hooks, delivery, federation, peer_features, outbox, .. } = self;
-        Sender { info, log, occupants, affiliations, hooks, delivery, federation, peer_features, outbox }
+        let Self {
+            info,
+            log,
+            occupants,
+            affiliations,
+            hooks,
+            delivery,
+            federation,
+            peer_features,
+            outbox,
+            features,
+            ..
+        } = self;
+        let alerts = features.alerts.set();
+        Sender { info, log, occupants, affiliations, alerts, hooks, delivery, federation, peer_features, outbox }
     }
 
     pub(super) fn permits(&self) -> Permits<'_> {

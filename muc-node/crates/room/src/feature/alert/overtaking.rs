@@ -12,9 +12,11 @@ pub(crate) fn must_wait(room: &Room, logged: &DecodedRow) -> bool {
 
 /// Whether older entries are still expected from `peer`, or from any peer. The result also changes with time.
 pub(crate) fn is_catching_up(room: &Room, peer: Option<&BareJid>) -> bool {
+    let topology = room.topology();
     let is_expected = |peer: &BareJid| {
-        room.delivery.path_is_up(peer.domain().as_str())
-            && (room.topology().awaits_backlog(peer, room.outbox.now().mono) || room.awaits_repair(peer))
+        let is_reachable = room.delivery.path_is_up(peer.domain().as_str());
+        topology.awaits_end_from(peer)
+            || is_reachable && (topology.awaits_backlog(peer, room.outbox.now().mono) || room.awaits_repair(peer))
     };
     match peer {
         Some(peer) => is_expected(peer),

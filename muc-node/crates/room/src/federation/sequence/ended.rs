@@ -6,29 +6,74 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_alerts::{Id, Set, State};
 use warren_model::{PeeringState, Seq};
+use warren_xmpp::{Content, El, ns};
 
-use crate::federation::{Peering, Topology};
+use super::SequenceSender;
+use crate::feature::alert;
+use crate::federation::Topology;
+use crate::payload::Payload;
+use crate::render::contains;
 use crate::state::DecodedRow;
 
-/// How long a room waits for an end beyond the peer's backlog. The end may have to cross other links first.
-const RELAYED_END_TIMEOUT: Duration = Duration::from_mins(2);
+/// How long a room waits for an end, unless the peer's backlog lasts longer. The end may have to cross other links first.
+const END_TIMEOUT: Duration = Duration::from_mins(10);
+/// Beyond this number, the oldest entry pages.
 const MAX_ENDED_ENTRIES: usize = 4096;
+/// More than an entry of a Warren site has.
+const MAX_ENTRY_ALERTS: usize = 64;
 
-/// The newest entries that have arrived with `<ended/>`, each with its peer and the end of the wait.
+#[derive(Debug)]
+struct Ended {
+    peer: BareJid,
+    alerts: Vec<Id>,
+    until: Duration,
+}
+
+/// The entries that have arrived with `<ended/>`, and whose end this room is waiting for.
 #[derive(Debug, Default)]
-pub(in crate::federation) struct EndedEntries(BTreeMap<Seq, (BareJid, Duration)>);
+pub(in crate::federation) struct EndedEntries(BTreeMap<Seq, Ended>);
 
 impl EndedEntries {
-    pub(super) fn insert(&mut self, seq: Seq, peer: &BareJid, now: Duration) {
-        self.0.insert(seq, (peer.clone(), now + RELAYED_END_TIMEOUT));
+    pub(super) fn insert(&mut self, seq: Seq, peer: &BareJid, content: &Content, now: Duration) {
+        let alerts = alert::paging_ids(content).into_iter().take(MAX_ENTRY_ALERTS).collect();
+        self.0.insert(seq, Ended { peer: peer.clone(), alerts, until: now + END_TIMEOUT });
         if self.0.len() > MAX_ENDED_ENTRIES {
             self.0.pop_first();
         }
     }
 
-    fn awaits_end_from(&self, peer: &BareJid, now: Duration) -> bool {
-        self.0.values().rev().take_while(|(_, until)| now < *until).any(|(from, _)| from == peer)
+    /// Whether the entry at `seq` fires `alerts`, and all of them are known to have ended or been acknowledged.
+    pub(super) fn has_ended(&self, seq: Seq, alerts: &[Id], set: &Set) -> bool {
+        let is_over = |id: &Id| set.state(*id).is_some_and(|state| state != State::Paging);
+        !alerts.is_empty() && (self.0.contains_key(&seq) || alerts.iter().all(is_over))
+    }
+}
+
+impl SequenceSender<'_> {
+    /// The child of `<fmuc/>` for an entry for which `peer` is not to page.
+    pub(super) fn ended_element(&self, peer: &BareJid, logged: &DecodedRow) -> Option<El> {
+        let Payload::Message(message) = &logged.payload else { return None };
+        if !self.room.federation.is_warren(peer) || !contains(&message.content, ns::WARREN_ALERTS.as_bytes()) {
+            return None;
+        }
+        let alerts = alert::paging_ids(&Content::parse(&message.content).ok()?);
+        let has_ended = self.room.federation.ended.has_ended(logged.row.seq, &alerts, self.room.alerts);
+        has_ended.then(|| El::ns("ended", ns::WARREN_FMUC))
+    }
+
+    /// Stops waiting for the oldest ends, if they have arrived or are overdue.
+    pub(in crate::federation) fn forget_ended_entries(&mut self) {
+        while let Some((_, oldest)) = self.room.federation.ended.0.first_key_value() {
+            let is_paging = oldest.alerts.iter().any(|id| self.room.alerts.state(*id) == Some(State::Paging));
+            let is_expected =
+                self.now.mono < oldest.until || self.topology().awaits_backlog(&oldest.peer, self.now.mono);
+            if is_paging && is_expected {
+                return;
+            }
+            self.room.federation.ended.0.pop_first();
+        }
     }
 }
 
@@ -40,9 +85,14 @@ impl Topology<'_> {
             || peering.is_some_and(|peering| !peering.is_warren() && peering.is_receiving_response())
     }
 
+    /// Whether the room lacks an end that the peer has announced. An outage does not make that end less certain.
+    pub(crate) fn awaits_end_from(self, peer: &BareJid) -> bool {
+        self.state.ended.0.values().any(|ended| ended.peer == *peer)
+    }
+
     /// Whether the peer is sending the entries that this room has missed, or is about to.
     pub(crate) fn awaits_backlog(self, peer: &BareJid, now: Duration) -> bool {
-        let is_syncing = |peering: &Peering| match peering.state() {
+        self.state.peering(peer).is_some_and(|peering| match peering.state() {
             PeeringState::Down | PeeringState::Joining => !peering.has_failed_to_connect(),
             PeeringState::Syncing | PeeringState::Up => {
                 // `<synced/>` can be lost, so silence also ends the catch-up.
@@ -50,7 +100,6 @@ impl Topology<'_> {
                 peering.is_receiving_response() || self.state.outages.awaits_synced(peer) && now < silent_at
             }
             PeeringState::Idle | PeeringState::Leaving | PeeringState::Rejected => false,
-        };
-        self.state.peering(peer).is_some_and(is_syncing) || self.state.ended.awaits_end_from(peer, now)
+        })
     }
 }

@@ -154,7 +154,7 @@ impl Sequence<'_> {
             }),
         };
         if fmuc.has_ended {
-            self.room.federation.ended.insert(self.room.log.head().next(), peer, self.now.mono);
+            self.room.federation.ended.insert(self.room.log.head().next(), peer, &content, self.now.mono);
         }
         let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));
         attach_files(self.room, &logged, &file_source);

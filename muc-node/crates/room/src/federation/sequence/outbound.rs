@@ -242,7 +242,7 @@ impl SequenceSender<'_> {
             self.room.presence().introduce_author(peer, &row.nick, author, message);
         }
         let id = self.room.info.keys().encode(epoch, turn);
-        let fmuc = fmuc.children(self.room.offers().require_offer(peer));
+        let fmuc = fmuc.children(self.room.offers().require_offer(peer)).children(self.ended_element(peer, logged));
         let fmuc = self.sequence(peer, turn, &id, Some(row.sent_at), fmuc).children(extension);
         let bytes = render::message(self.topology(), self.room.outbox.now().wall, permit, message, fmuc, delayed);
         self.room.outbox.send_to_peer(peer, bytes);

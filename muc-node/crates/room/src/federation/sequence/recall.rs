@@ -1,6 +1,8 @@
-//! Takes a retracted message out of the queue of a link, so that it never appears on the other site.
+//! Takes a message out of the queue of a link: a retracted one, so that it never appears on the other site, or one that
+//! the peer has stored early.
 
 use bytes::Bytes;
+use jid::BareJid;
 use warren_federation::{EarlySignal, Fmuc, wire};
 use warren_model::LogKind;
 use warren_xmpp::broadcast::Output;
@@ -30,13 +32,27 @@ impl SequenceSender<'_> {
         for peer in peers {
             self.room.peer_features.status.on_omitted(&peer, position.unwrap_or(logged.row.seq));
             let id = self.room.info.id_of(&logged.row);
-            self.room.outbox.push(Effect::Out(Output::Recall { peer, id, replace: without_message }));
+            self.room.outbox.push(Effect::Out(Output::Recall { peer, id, replace: as_withdrawn }));
         }
+    }
+
+    /// Reduces the sequenced stanza of the message `id` to that id, if the stanza is still queued.
+    pub(super) fn replace_with_turn(&mut self, peer: &BareJid, id: Box<str>) {
+        self.room.outbox.push(Effect::Out(Output::Recall { peer: peer.clone(), id, replace: as_turn }));
     }
 }
 
-/// If `queued` holds the message `id`, returns what the peer still needs of that stanza.
-fn without_message(queued: &[u8], id: &str) -> Option<Bytes> {
+fn as_withdrawn(queued: &[u8], id: &str) -> Option<Bytes> {
+    without_message(queued, id, EarlySignal::Withdrawn)
+}
+
+fn as_turn(queued: &[u8], id: &str) -> Option<Bytes> {
+    without_message(queued, id, EarlySignal::Turn)
+}
+
+/// If `queued` holds the message `id`, returns what the peer still needs of that stanza. In the sequence, that is
+/// `placeholder`.
+fn without_message(queued: &[u8], id: &str, placeholder: EarlySignal) -> Option<Bytes> {
     // Avoid parsing every stanza. Other characters of the id may be escaped.
     let prefix = id.split(|c: char| !c.is_ascii_alphanumeric()).next()?;
     if !contains(queued, prefix.as_bytes()) {
@@ -51,7 +67,7 @@ fn without_message(queued: &[u8], id: &str) -> Option<Bytes> {
         // The peer refuses a copy without a body, which frees its place in the window.
         Some(EarlySignal::Copy) => EarlySignal::Copy,
         // The next stanza names this one as its predecessor.
-        None if fmuc.id.is_some() => EarlySignal::Withdrawn,
+        None if fmuc.id.is_some() => placeholder,
         None if sequence.is_empty() => return Some(Bytes::new()),
         _ => return None,
     };

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_alerts::Set;
 use warren_federation::wire;
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::broadcast::{Output, Precedence};
@@ -50,13 +51,19 @@ impl SyncPrecedence {
 /// The highest precedence that the room's undelivered messages for the site `remote` call for.
 pub fn precedence_at(room: &Room, remote: &str) -> Precedence {
     peerings_at(room, remote)
-        .map(|(peer, peering)| own_precedence(&room.federation, &room.log, peer, peering))
+        .map(|(peer, peering)| own_precedence(&room.federation, &room.log, room.features.alerts.set(), peer, peering))
         .max()
         .unwrap_or_default()
 }
 
-fn own_precedence(state: &FederationState, log: &RoomLog, peer: &BareJid, peering: &Peering) -> Precedence {
-    if state.early.has_urgent_message_for(peer, peering) {
+fn own_precedence(
+    state: &FederationState,
+    log: &RoomLog,
+    alerts: &Set,
+    peer: &BareJid,
+    peering: &Peering,
+) -> Precedence {
+    if state.has_urgent_message_for(peer, peering, alerts) {
         return Precedence::Urgent;
     }
     let recent = log.history().iter().rev().take_while(|logged| logged.row.seq > peering.row().tx_acked);
@@ -94,7 +101,7 @@ impl JoinSender<'_> {
         if !room.delivery.path_is_up(peer.domain().as_str()) {
             state.sent = None;
         } else if is_syncing || state.is_syncing {
-            let own = own_precedence(room.federation, room.log, peer, peering);
+            let own = own_precedence(room.federation, room.log, room.alerts, peer, peering);
             if peering.has_been_up_for(URGENT_RESPONSE_TIME, self.now.mono) {
                 state.received = state.received.min(Some(Precedence::Normal));
             }

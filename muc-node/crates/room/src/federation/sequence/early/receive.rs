@@ -50,7 +50,7 @@ impl Sequence<'_> {
                 let is_stored = arrival.is_some_and(|arrival| arrival.peer == *peer)
                     && !self.room.peer_features.status.has_refused(&id);
                 let receipt = wire::control_element().child(EarlyReceipt { id, is_stored }.to_element());
-                let class = if target.is_some() { PeerClass::Reaction } else { PeerClass::Control };
+                let class = if target.is_some() { PeerClass::Alert } else { PeerClass::Control };
                 send_control_as(&self.room.info, &mut self.room.outbox, peer, class, receipt);
             }
             (

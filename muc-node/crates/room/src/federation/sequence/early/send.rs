@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
+use warren_alerts::Set;
 use warren_federation::{EarlyOffer, EarlySignal, ReadId, Record, wire};
 use warren_model::{PeeringState, Query, QueryResult, RoomInstance, Seq};
 use warren_xmpp::broadcast::PeerClass;
 use warren_xmpp::{El, ns};
 
+use super::Candidate;
 use super::arrivals::MAX_ARRIVALS;
 use super::candidates::Priority;
-use super::{Candidate, Overtaking};
 use crate::federation::sequence::SequenceSender;
-use crate::federation::{Peering, render};
+use crate::federation::{FederationState, Peering, render};
 use crate::payload::Payload;
 use crate::reader::Reader;
 use crate::state::DecodedRow;
@@ -23,6 +24,8 @@ use crate::state::DecodedRow;
 const WINDOW_COPIES: usize = 16;
 /// The same for live chat on a slow link, where a new message waits for these copies.
 const SLOW_LIVE_WINDOW_COPIES: usize = 4;
+/// On a slow link, the unanswered copies of alerts fill their window at this size, and so do those of their ends.
+const SLOW_WINDOW_BYTES: usize = 4 << 10;
 /// If more live messages wait for the window, all but the newest join the backlog.
 const MAX_LIVE_QUEUE: usize = 16;
 /// Passing fewer stanzas does not justify a second copy, except of an urgent message on a slow link.
@@ -45,6 +48,7 @@ struct Unanswered {
     seq: Seq,
     id: Box<str>,
     priority: Priority,
+    bytes: usize,
     since: Duration,
     /// Set while the message is being read from the store.
     read: Option<ReadId>,
@@ -87,13 +91,15 @@ impl EarlyCopies {
     }
 }
 
-impl Overtaking {
-    /// Whether an urgent message has reached the peer neither early nor in sequence.
-    pub(in crate::federation) fn has_urgent_message_for(&self, peer: &BareJid, peering: &Peering) -> bool {
-        self.with_priority(Priority::Urgent).any(|(seq, candidate)| {
+impl FederationState {
+    /// Whether a message that pages, or the end of an alert, has reached the peer neither early nor in sequence.
+    pub(in crate::federation) fn has_urgent_message_for(&self, peer: &BareJid, peering: &Peering, set: &Set) -> bool {
+        let priorities = [Priority::Urgent, Priority::Acknowledgement, Priority::Alert];
+        priorities.into_iter().flat_map(|priority| self.early.with_priority(priority)).any(|(seq, candidate)| {
             candidate.ingress.as_ref() != Some(peer)
                 && candidate.turn.is_none_or(|turn| turn > peering.row().tx_acked)
                 && !peering.parts.early.is_stored(*seq)
+                && !self.ended.has_ended(*seq, &candidate.alerts, set)
         })
     }
 }
@@ -124,11 +130,24 @@ impl SequenceSender<'_> {
         let Some(at) = copies.unanswered.iter().position(|copy| *copy.id == *id) else { return };
         // The peer is still working through the copies, so the sequence behind them is not lost.
         peering.receive.record_catch_up(self.now.mono);
-        let seq = copies.unanswered.remove(at).seq;
+        let Unanswered { seq, id, priority, .. } = copies.unanswered.remove(at);
         if is_stored {
             copies.progress.insert(seq, Progress::Stored);
+            if matches!(priority, Priority::Acknowledgement | Priority::Alert) {
+                self.shorten_queued_turn(peer, seq, id);
+            }
         }
         self.send_early_copies(peer);
+    }
+
+    /// Keeps a storm from crossing a slow link twice, if its entries were queued before the peer stored their copies.
+    fn shorten_queued_turn(&mut self, peer: &BareJid, seq: Seq, id: Box<str>) {
+        let Some(turn) = self.room.federation.early.candidate(seq).and_then(|candidate| candidate.turn) else { return };
+        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        if self.room.info.has_slow_link(peer) && peering.send.unacknowledged_entries().any(|(sent, _)| sent == turn) {
+            peering.parts.early.record_named(seq);
+            self.replace_with_turn(peer, id);
+        }
     }
 
     /// Whether the peer can be sent early copies of this priority now.
@@ -138,7 +157,7 @@ impl SequenceSender<'_> {
             // On a slow link, the response to the join may wait behind other traffic in the opposite direction. A room
             // that has failed over sends its messages to the other upstream room.
             Some(PeeringState::Joining | PeeringState::Syncing) => {
-                priority == Priority::Urgent
+                priority != Priority::Live
                     && self.room.info.has_slow_link(peer)
                     && self.room.delivery.path_is_up(peer.domain().as_str())
                     && self.topology().path_to_root().first().is_none_or(|upstream| upstream == peer)
@@ -158,9 +177,9 @@ impl SequenceSender<'_> {
         };
         peering.parts.early.unanswered.retain(|copy| self.now.mono < copy.since + timeout);
         self.prune_early_progress(peer);
-        for priority in [Priority::Urgent, Priority::Acknowledgement, Priority::Live] {
-            for (seq, id) in self.select_candidates(peer, priority) {
-                self.begin_early_copy(peer, Unanswered { seq, id, priority, since: self.now.mono, read: None });
+        for priority in [Priority::Urgent, Priority::Acknowledgement, Priority::Alert, Priority::Live] {
+            for copy in self.select_candidates(peer, priority) {
+                self.begin_early_copy(peer, copy);
             }
         }
     }
@@ -178,8 +197,7 @@ impl SequenceSender<'_> {
             if seq >= needed_from && obsolete.len() >= excess {
                 break;
             }
-            let candidate = early.candidates.get(seq).or_else(|| early.acknowledgements.candidate(seq));
-            if candidate.is_none_or(|it| it.turn.is_some_and(|turn| turn <= acked)) {
+            if early.candidate(seq).is_none_or(|it| it.turn.is_some_and(|turn| turn <= acked)) {
                 obsolete.push(seq);
             }
         }
@@ -189,12 +207,16 @@ impl SequenceSender<'_> {
         }
     }
 
-    fn select_candidates(&mut self, peer: &BareJid, priority: Priority) -> Vec<(Seq, Box<str>)> {
+    fn select_candidates(&mut self, peer: &BareJid, priority: Priority) -> Vec<Unanswered> {
         let Some(peering) = self.room.federation.peering(peer) else { return Vec::new() };
         let copies = &peering.parts.early;
         let is_slow_chat = priority == Priority::Live && self.room.info.has_slow_link(peer);
         let window = if is_slow_chat { SLOW_LIVE_WINDOW_COPIES } else { WINDOW_COPIES };
-        let free = window.saturating_sub(copies.unanswered.iter().filter(|copy| copy.priority == priority).count());
+        let unanswered = copies.unanswered.iter().filter(|copy| copy.priority == priority);
+        let free = window.saturating_sub(unanswered.clone().count());
+        let has_byte_window =
+            matches!(priority, Priority::Acknowledgement | Priority::Alert) && self.room.info.has_slow_link(peer);
+        let mut bytes: usize = unanswered.map(|copy| copy.bytes).sum();
         if free == 0 || !self.is_open_for_copies(peer, priority) {
             return Vec::new();
         }
@@ -205,7 +227,7 @@ impl SequenceSender<'_> {
         let is_delivered = |it: &Candidate| {
             self.room.federation.came_from(it.ingress.as_ref(), peer) || it.turn.is_some_and(|at| at <= position)
         };
-        let peer_has = |seq: Seq| copies.is_stored(seq) || early.candidates.get(seq).is_some_and(is_delivered);
+        let peer_has = |seq: Seq| copies.is_stored(seq) || early.candidate(seq).is_some_and(is_delivered);
         let is_live_first = self.is_live_first(peer);
         let would_wait = |seq: Seq, candidate: &Candidate| {
             // A message that has overtaken on an earlier link would otherwise wait here for that link's backlog.
@@ -218,15 +240,30 @@ impl SequenceSender<'_> {
             .filter(|(seq, candidate)| !is_delivered(candidate) && !copies.progress.contains_key(*seq))
             .filter(|(seq, _)| self.room.permits().may_have_position(peer, **seq))
             .filter(|(seq, candidate)| candidate.follows.is_none_or(peer_has) && would_wait(**seq, candidate))
+            .filter(|(seq, candidate)| {
+                !self.room.federation.ended.has_ended(**seq, &candidate.alerts, self.room.alerts)
+            })
             .take(if priority == Priority::Live { usize::MAX } else { free })
-            .map(|(seq, candidate)| (*seq, candidate.id.clone()))
+            .take_while(|(_, candidate)| {
+                let is_open = !has_byte_window || bytes < SLOW_WINDOW_BYTES;
+                bytes += candidate.bytes;
+                is_open
+            })
+            .map(|(seq, it)| Unanswered {
+                seq: *seq,
+                id: it.id.clone(),
+                priority,
+                bytes: it.bytes,
+                since: self.now.mono,
+                read: None,
+            })
             .collect();
         let is_overloaded = priority == Priority::Live && due.len() > MAX_LIVE_QUEUE;
         let skipped = if is_overloaded { due.len().saturating_sub(free) } else { 0 };
-        if let Some((last_skipped, _)) = due[..skipped].last()
+        if let Some(last_skipped) = due[..skipped].last()
             && let Some(peering) = self.room.federation.peering_mut(peer)
         {
-            peering.parts.early.live_after = peering.parts.early.live_after.max(*last_skipped);
+            peering.parts.early.live_after = peering.parts.early.live_after.max(last_skipped.seq);
         }
         due.into_iter().skip(skipped).take(free).collect()
     }
@@ -242,10 +279,15 @@ impl SequenceSender<'_> {
             let needed = if self.room.info.has_slow_link(peer) { 1 } else { MIN_PASSED_STANZAS };
             return ahead.nth(needed - 1).is_some();
         }
+        let is_other = |seq: Seq| !self.room.federation.early.has_priority(seq, priority);
         if priority == Priority::Acknowledgement {
             // Otherwise, the responses to one message would travel twice on an idle link.
-            let acknowledgements = &self.room.federation.early.acknowledgements;
-            return ahead.filter(|(seq, _)| !acknowledgements.contains(*seq)).nth(MIN_PASSED_STANZAS - 1).is_some();
+            return ahead.filter(|(seq, _)| is_other(*seq)).nth(MIN_PASSED_STANZAS - 1).is_some();
+        }
+        if priority == Priority::Alert {
+            // The first parts of one change do not pass each other, for the same reason.
+            let is_slow = self.room.info.has_slow_link(peer);
+            return ahead.zip(1..).any(|((seq, _), passed)| passed == MIN_PASSED_STANZAS || is_slow && is_other(seq));
         }
         // Second copies do not count. They would otherwise sustain the queue that justifies them.
         let mut ahead = ahead.filter(|(seq, _)| !peering.parts.early.progress.contains_key(seq)).peekable();
@@ -308,12 +350,13 @@ impl SequenceSender<'_> {
         let fmuc = wire::user_element(&author.unwrap_or_else(|| Jid::from(info.jid().clone())))
             .child(El::ns("s", ns::WARREN_FMUC).attr("t", logged.row.sent_at.to_string()))
             .child(EarlySignal::Copy.to_element())
+            .children(self.ended_element(peer, logged))
             .children(self.room.offers().require_offer(peer));
         let is_late =
             self.room.federation.peering(peer).is_some_and(|it| logged.row.seq <= it.parts.early.backlog_through);
         let class = match priority {
             Priority::Urgent => PeerClass::Urgent,
-            Priority::Acknowledgement => PeerClass::Reaction,
+            Priority::Acknowledgement | Priority::Alert => PeerClass::Alert,
             Priority::Live => PeerClass::Live,
         };
         let bytes = render::message(self.topology(), self.room.outbox.now().wall, &permit, message, fmuc, is_late);
