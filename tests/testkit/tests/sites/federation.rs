@@ -1,12 +1,12 @@
 //! Federation between sites in memory, with one module for each feature. `world` and `link` configure the sites.
 
+mod alerts;
 mod duplex;
 pub mod files;
 mod gaps;
 mod link;
 mod link_timers;
 mod overtaking;
-mod push;
 mod recall;
 mod reconnect;
 mod sharing;

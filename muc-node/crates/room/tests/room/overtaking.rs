@@ -1,6 +1,7 @@
 //! Early copies between a hub and two ships, over links that can hold back the ordered stream.
 
 mod acknowledgements;
+mod alerts;
 
 use warren_model::query::MAX_FOREIGN_IDS;
 use warren_model::{FmucKeyRow, History, LogKind, OutagePolicy, PeerConfig, RoomConfig, Row, Uplink, Vouch};

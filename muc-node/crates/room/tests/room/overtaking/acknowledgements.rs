@@ -4,7 +4,7 @@ use warren_model::Affiliation;
 
 use super::*;
 
-fn reaction(id: &str, emoji: &str) -> String {
+pub(super) fn reaction(id: &str, emoji: &str) -> String {
     format!("<reactions xmlns='{}' id='{id}'><reaction>{emoji}</reaction></reactions>", ns::REACTIONS)
 }
 
@@ -17,12 +17,12 @@ impl Sites {
         id
     }
 
-    fn react(&mut self, id: &str, emoji: &str) {
+    pub(super) fn react(&mut self, id: &str, emoji: &str) {
         self.act(A, |room| room.send_message(&user(A), &reaction(id, emoji)));
     }
 
     /// Returns the addresses of further users of ship A.
-    fn add_crew(&mut self, count: usize) -> Vec<String> {
+    pub(super) fn add_crew(&mut self, count: usize) -> Vec<String> {
         let crew: Vec<_> = (0..count).map(|n| format!("crew{n}@s1.lit/r")).collect();
         for (n, jid) in crew.iter().enumerate() {
             self.act(A, |room| room.join(jid, &format!("crew{n}")));
@@ -31,7 +31,7 @@ impl Sites {
     }
 
     /// The emojis in a site's log.
-    fn emojis(&self, at: usize) -> String {
+    pub(super) fn emojis(&self, at: usize) -> String {
         let emoji = |payload: &[u8]| String::from_utf8_lossy(payload).split_once("<reaction>")?.1.chars().next();
         self.rooms[at].log().iter().filter_map(|row| emoji(&row.payload)).collect()
     }
@@ -97,7 +97,7 @@ fn acknowledgements_travel_once_on_an_idle_link_and_in_a_window_behind_a_backlog
         }
         fleet.queue(A, |room| room.send_message(&user(A), &format!("<body>fire</body>{URGENT}")));
         let queued = |class| fleet.in_transit.iter().filter(|it| it.from == A && it.class == class).count();
-        assert_eq!([PeerClass::Reaction, PeerClass::Urgent].map(queued), [copies, 1]);
+        assert_eq!([PeerClass::Alert, PeerClass::Urgent].map(queued), [copies, 1]);
         fleet.wait(1);
         assert_eq!(fleet.emojis(B).chars().count(), backlog.min(crew.len()));
         fleet.drain();
