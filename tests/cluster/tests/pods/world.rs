@@ -163,18 +163,20 @@ impl World {
         within(30, async { self.helm(&["uninstall", release, "--wait", "--timeout=30s"]).await.map(drop) }).await
     }
 
-    /// Uninstalls a site. Its nodes lose their database at once, and must still exit before their grace period ends.
+    /// Uninstalls a site. Its nodes lose their database at once, and must still exit 10 s before their grace period ends.
+    /// That period is 40 s with direct clients, for whom a pod first waits 5 s.
     pub async fn remove_site(&self, release: &str) -> Result<()> {
         self.remove(release).await?;
-        within(25, async {
-            while !self.kubectl(&["get", "pods", "--field-selector=status.phase=Running", "-o=name"]).await?.is_empty()
-            {
-                tokio::time::sleep(Duration::from_millis(500)).await;
+        let start = std::time::Instant::now();
+        loop {
+            let running = self.kubectl(&["get", "pods", "--field-selector=status.phase=Running", "-o=name"]).await?;
+            if running.is_empty() {
+                println!("pods gone after the uninstallation: {:.1} s", start.elapsed().as_secs_f64());
+                return Ok(());
             }
-            Ok(())
-        })
-        .await
-        .context("pods are still running after the uninstallation")
+            ensure!(start.elapsed().as_secs() < 30, "pods are still running after the uninstallation: {running}");
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
     }
 
     /// Starts `kubectl port-forward`, and returns the process and its local address. Dropping the process stops the
