@@ -242,6 +242,20 @@ async fn outsider_gets_no_room_and_no_account_from_the_reserve() -> Result<()> {
 }
 
 #[tokio::test]
+async fn notification_is_refused_only_if_its_alerts_would_take_the_reserve() -> Result<()> {
+    let server = Acceptor::bind(SECRET).await?;
+    let (site, _link) = filled_site(&server, 91).await?;
+    let notification = |count: usize| {
+        let alerts: Vec<_> = (0..count).map(|n| serde_json::json!({"labels": {"n": n}})).collect();
+        serde_json::json!({"alerts": alerts}).to_string()
+    };
+    assert_eq!(post(&site, "ops", &notification(15_000)).await?, 507);
+    site.wait_for_finding("status", "WebhookRefused").await;
+    assert_eq!(post(&site, "ops", &notification(10)).await?, 200);
+    Ok(())
+}
+
+#[tokio::test]
 async fn restart_renews_no_share() -> Result<()> {
     let server = Acceptor::bind(SECRET).await?;
     let (mut site, _link) = filled_site(&server, 76).await?;

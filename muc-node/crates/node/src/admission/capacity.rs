@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use warren_model::RoomConfig;
 use warren_model::capacity::{Level, StoreSpace};
+use warren_room::command::{Post, Status};
 use warren_room::{Purpose, Site};
 use warren_xmpp::{MessageType, PresenceType, Stanza, ns};
 
@@ -19,6 +20,8 @@ pub(crate) const STORE_BYTES: &str = "storeBytes";
 const MAX_SHARES: usize = 4096;
 /// A larger signal of a peer carries the data of a file or of an archive.
 const MAX_SIGNAL_BYTES: usize = 2 << 10;
+/// The space of an alert without its texts. The room stores it twice, in its log and in its set.
+const ALERT_BYTES: usize = 512;
 /// Until the next measurement, a row counts this many times, because the database also needs indexes and partial pages.
 const GROWTH_FACTOR: u64 = 2;
 
@@ -66,8 +69,13 @@ impl Claim {
         Some(Self { party, purpose, level, bytes: stanza.content.bytes().len(), is_repeated: false })
     }
 
-    /// The claim of a webhook's post of `bytes`.
-    pub(crate) fn of_post(bytes: usize, room: &RoomConfig) -> Self {
+    /// The claim of a webhook's post. Each firing alert may be new.
+    pub(crate) fn of_post(post: &Post, room: &RoomConfig) -> Self {
+        let reports = post.notification.iter().flat_map(|notification| &notification.alerts);
+        let firing = reports.filter(|report| report.status != Status::Resolved);
+        let alert_bytes: usize =
+            firing.map(|report| ALERT_BYTES + 2 * (report.name.len() + report.summary.len())).sum();
+        let bytes = post.text.len() + alert_bytes;
         Self { party: tenant_of(room), purpose: Purpose::Alert, level: Level::Alerts, bytes, is_repeated: false }
     }
 

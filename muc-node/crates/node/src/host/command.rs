@@ -31,7 +31,7 @@ impl HostedRoom {
     pub(super) fn run_command(&mut self, item: QueuedInput, cx: &mut Cx<'_>) {
         let (State::Live(room), InputKind::Command { command, .. }) = (&mut self.state, &item.kind) else { return };
         let claim = match &**command {
-            RoomCommand::Post(post) => Some(Claim::of_post(post.text.len(), room.config())),
+            RoomCommand::Post(post) => Some(Claim::of_post(post, room.config())),
             _ => None,
         };
         if claim.as_ref().is_some_and(|claim| !cx.shared.capacity.admits(claim)) {
