@@ -57,12 +57,29 @@ pub struct Entry {
     /// The message was fetched from another site after a loss, and belongs among those of its `origin` time.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     recovered: bool,
+    /// The number of alerts that a webhook reports as firing. An entry without a body is hidden from users.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    firing: Option<usize>,
+    /// The number of alerts that a webhook reports as resolved.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    resolved: Option<usize>,
+    /// The author's responses to alerts.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    marks: Vec<Mark>,
     /// The status codes of a configuration change.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     codes: Vec<u16>,
     /// The payload was written by a later version of Warren and cannot be decoded.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     unreadable: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+struct Mark {
+    /// `acknowledged`, `withdrawn` or `closed`.
+    kind: &'static str,
+    /// The id of an alert, or a token for several alerts.
+    scope: String,
 }
 
 impl Entry {
@@ -92,12 +109,25 @@ impl Entry {
         entry
     }
 
+    fn add_alerts(&mut self, content: &Content) {
+        let count =
+            |list| Some(content.find(list, ns::WARREN_ALERTS)?.children().iter().count()).filter(|count| *count > 0);
+        self.firing = count("firing");
+        self.resolved = count("resolved");
+        self.marks.extend(content.iter().filter_map(|child| {
+            let kind =
+                ["acknowledged", "withdrawn", "closed"].into_iter().find(|kind| child.is(kind, ns::WARREN_ALERTS))?;
+            Some(Mark { kind, scope: child.attr("scope")?.into_owned() })
+        }));
+    }
+
     fn add(&mut self, payload: Payload) {
         match payload {
             Payload::Message(message) => {
                 let content = Content::parse(&message.content).unwrap_or_default();
                 let name = if self.kind == "subject" { "subject" } else { "body" };
                 self.body = content.find(name, ns::CLIENT).map(|child| child.text());
+                self.add_alerts(&content);
                 self.client_id = message.id;
                 self.recovered = message.recovered;
                 self.retracted = message.retracted.is_some();

@@ -81,8 +81,17 @@ struct Entry {
     reason: Option<String>,
     moderated: Option<String>,
     retracted: bool,
+    firing: Option<u64>,
+    resolved: Option<u64>,
+    marks: Vec<Mark>,
     codes: Vec<u16>,
     unreadable: bool,
+}
+
+#[derive(Debug, Deserialize)]
+struct Mark {
+    kind: String,
+    scope: String,
 }
 
 impl fmt::Display for Entry {
@@ -100,6 +109,14 @@ impl fmt::Display for Entry {
             if let Some(value) = value {
                 write!(f, " {name}={value}")?;
             }
+        }
+        for (name, count) in [("firing", self.firing), ("resolved", self.resolved)] {
+            if let Some(count) = count {
+                write!(f, " {name}={count}")?;
+            }
+        }
+        for Mark { kind, scope } in &self.marks {
+            write!(f, " {kind}={}", SingleLine(scope))?;
         }
         if let Some(id) = &self.moderated {
             write!(f, " takes-down={}", SingleLine(id))?;
@@ -162,6 +179,8 @@ mod tests {
             ),
             (json!({"moderated": "m6", "reason": "Rude"}), "Alice  takes-down=m6 reason=\"Rude\""),
             (json!({"retracted": true, "field_of_a_later_release": 1}), "Alice  retracted"),
+            (json!({"firing": 3, "resolved": 1}), "Alice  firing=3 resolved=1"),
+            (json!({"marks": [{"kind": "closed", "scope": "a1"}]}), "Alice  closed=a1"),
             (json!({"new_nick": "Al", "role": "visitor"}), "Alice is now Al  role=visitor"),
         ] {
             assert_eq!(
