@@ -10,6 +10,7 @@ mod listeners;
 mod network;
 mod paired;
 mod people;
+mod previous_alerts;
 mod previous_init;
 mod previous_node;
 mod previous_site;
@@ -65,6 +66,14 @@ async fn paired_stores_of_f0494a09_keep_their_data_and_finish_their_transfers() 
 async fn paired_stores_of_later_releases_keep_their_data_and_finish_their_transfers() -> anyhow::Result<()> {
     for name in directories("paired-sqlite", is_since_0ec4aad4) {
         PairedFixture::check(&name).await?;
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn urgent_messages_that_were_paging_stay_open() -> anyhow::Result<()> {
+    for name in directories("paired-sqlite", is_since_0ec4aad4) {
+        PairedFixture::check_urgent_messages(&name).await?;
     }
     Ok(())
 }

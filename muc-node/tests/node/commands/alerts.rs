@@ -8,14 +8,18 @@ use warren_testkit::site::Site;
 const TOKEN: &str = "webhook-token-0123456789";
 const DOMAIN: &str = "east.fleet.example";
 
-/// Declares a room with the webhook `alerts`, and with the further fields in `spec`.
-pub fn declare_room(site: &Site, room: &str, spec: &str) {
-    let secret =
-        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "hooks"}, "stringData": {"token": TOKEN}});
+/// The entry of a room's spec for the webhook that [`notify`] calls. It needs [`declare_token`].
+pub const WEBHOOKS: &str = "webhooks: [{name: alerts, nick: Alertmanager, tokenSecretRef: {name: hooks, key: token}, urgentSeverities: [critical]}]";
+
+pub fn declare_token(site: &Site, namespace: &str) {
+    let metadata = json!({"name": "hooks", "namespace": namespace});
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": {"token": TOKEN}});
     site.write("hooks.yaml", &secret.to_string());
-    let webhook =
-        "name: alerts, nick: Alertmanager, tokenSecretRef: {name: hooks, key: token}, urgentSeverities: [critical]";
-    site.declare_room(room, &format!("webhooks: [{{{webhook}}}], {spec}"));
+}
+
+fn declare_room(site: &Site, room: &str, spec: &str) {
+    declare_token(site, "default");
+    site.declare_room(room, &format!("{WEBHOOKS}, {spec}"));
 }
 
 /// An alert in Alertmanager's format.
@@ -38,8 +42,11 @@ async fn post(site: &Site, room: &str, body: &Value) -> Result<u16> {
 
 /// Posts a notification of the group that is named after its first alert.
 pub async fn notify(site: &Site, room: &str, alerts: &[Value]) -> Result<()> {
-    let notification =
+    let mut notification =
         json!({"version": "4", "status": alerts[0]["status"], "groupKey": alerts[0]["fingerprint"], "alerts": alerts});
+    if let [only] = alerts {
+        notification["commonLabels"] = only["labels"].clone();
+    }
     let status = post(site, room, &notification).await?;
     ensure!(status == 200, "the webhook responds with {status}");
     Ok(())
@@ -114,6 +121,26 @@ async fn list_has_every_alert_of_a_storm_once() -> Result<()> {
     let mut names: Vec<_> = list(&site, "").await?.iter().map(|alert| alert["name"].to_string()).collect();
     names.sort();
     assert_eq!(names, storm.iter().map(|alert| alert["fingerprint"].to_string()).collect::<Vec<_>>());
+    Ok(())
+}
+
+#[tokio::test]
+async fn log_shows_hidden_entries_and_marks_which_no_search_finds() -> Result<()> {
+    let site = start_with_rooms(&["ops"], "").await;
+    let storm: Vec<_> = (0..50).map(|n| alert(&format!("Host{n:02}"), "critical", "firing")).collect();
+    notify(&site, "ops", &storm).await?;
+    let id = list(&site, "ops").await?[0]["id"].as_str().unwrap().to_owned();
+    let mut alice = site.enter(&site.room("ops")).await?;
+    alice.mark_alert(&site.room("ops"), "closed", &id).await?;
+    site.wait_for("log ops", &format!(" closed={id} ")).await;
+
+    let log = site.log("ops").await;
+    let reports: Vec<_> = log.iter().filter(|entry| entry["firing"].is_u64()).collect();
+    assert_eq!(reports.iter().filter_map(|entry| entry["firing"].as_u64()).sum::<u64>(), 50);
+    assert!(reports.len() > 1 && reports.iter().filter(|entry| entry["body"].is_string()).count() == 1, "{reports:?}");
+    assert_eq!(site.ok("log ops --search FIRING").await.lines().count(), 1);
+    let export = site.ok(&format!("export {}", site.room("ops"))).await;
+    assert!(storm.iter().all(|alert| export.contains(alert["fingerprint"].as_str().unwrap())), "{export}");
     Ok(())
 }
 

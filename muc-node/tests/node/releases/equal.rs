@@ -113,6 +113,11 @@ impl EqualFixture {
         let page = self.ntfy.next().await;
         ensure!(text(&page.payload["message"]).contains("Fresh"), "{}", page.payload);
         ensure!(page.recipient == text(&self.expected["topic"]), "{}", page.recipient);
+        for site in &self.sites {
+            let table = site.wait_for("alerts", "Fresh").await;
+            let states: Vec<_> = table.lines().skip(1).filter_map(|line| line.split_whitespace().nth(1)).collect();
+            ensure!(states == ["paging", "acknowledged"], "{table}");
+        }
         Ok(())
     }
 }

@@ -48,6 +48,21 @@ impl PairedFixture {
         fixture.run_checks().await
     }
 
+    /// The ship was paging for two urgent messages, which only an acknowledgement may end.
+    pub async fn check_urgent_messages(name: &str) -> Result<()> {
+        let mut fixture = Self::restore(name).await?;
+        fixture.fleet.sites[SHIP].start().await;
+        let ship = &fixture.fleet.sites[SHIP];
+        let alerts = crate::commands::alerts::list(ship, "ops").await?;
+        ensure!(alerts.len() == 2 && alerts.iter().all(|alert| alert["state"] == "paging"), "{alerts:?}");
+        let log = ship.log("ops").await;
+        for alert in &alerts {
+            let message = log.iter().find(|entry| entry["id"] == alert["message"]).context("the message is unknown")?;
+            ensure!(message["nick"] == alert["author"] && message["body"].is_string(), "{alert} is not {message}");
+        }
+        Ok(())
+    }
+
     async fn restore(name: &str) -> Result<Self> {
         let (expected, fleet) = restore_pair(name, "paired.json", ["hq.fleet.example", "ship.fleet.example"]).await?;
         Ok(Self { expected, fleet })
