@@ -104,6 +104,7 @@ impl Expander<'_> {
             b'U' => binary::format_uuid(self.operands.fixed(UUID_BYTES)?, &HEXLOWER).into_bytes(),
             b'V' => binary::format_uuid(self.operands.fixed(UUID_BYTES)?, &HEXUPPER).into_bytes(),
             b'D' => self.time()?.to_string().into_bytes(),
+            b'M' => self.time()?.0.to_string().into_bytes(),
             _ => binary::format_id(&self.message_id(letter)?).into_bytes(),
         };
         self.xml.extend(text);

@@ -1,8 +1,8 @@
 //! Encodes a stanza as a template and operands, by choosing the shortest placeholder for each value.
 //!
 //! The size of a frame reveals whether a value was found in a table or a register. Values in a user's payload are
-//! therefore compared only with values that the user already knows or cannot guess: the stanza's own id, message ids
-//! and entity capabilities. Addresses are looked up only where the room wrote them.
+//! therefore compared only with values that the user already knows or cannot guess: the stanza's own id, message ids,
+//! the scopes of alerts, the route's clock and entity capabilities. Addresses are looked up only where the room wrote them.
 
 use data_encoding::{HEXLOWER, HEXUPPER};
 use jid::Jid;
@@ -119,6 +119,7 @@ impl<'a> Builder<'a> {
             (Part::Head, _, Some("type"))
             | (Part::Payload, "c", Some("hash"))
             | (Part::Payload, "error", Some("type"))
+            | (Part::Payload, "alert", Some("page"))
             | (
                 Part::Room,
                 _,
@@ -126,7 +127,14 @@ impl<'a> Builder<'a> {
             ) if text.len() <= MAX_KEYWORD_BYTES => {
                 self.markup(text);
             }
-            (Part::Payload, "c", Some("node" | "ver")) => self.word(b'c', text),
+            // Many people respond to one alert.
+            (Part::Payload, "c", Some("node" | "ver"))
+            | (Part::Payload, "acknowledged" | "withdrawn" | "closed", Some("scope")) => {
+                self.word(b'c', text);
+            }
+            (Part::Payload, "alert" | "acknowledged" | "withdrawn" | "closed", Some("v" | "start" | "end")) => {
+                self.milliseconds(text);
+            }
             (Part::Payload, "body" | "subject" | "status", None) => self.text(text),
             (Part::Payload, ..) if self.id == Some(text) => self.placeholder(&[b'G', Register::StanzaId as u8]),
             (Part::Room, ..) => self.room_value(value),
@@ -236,9 +244,18 @@ impl<'a> Builder<'a> {
     }
 
     fn time(&mut self, text: &str) {
-        let time = text.parse::<UnixMs>().ok().filter(|time| time.0 <= MAX_TIME_MS && time.to_string() == text);
-        let Some(UnixMs(time)) = time else { return self.text(text) };
-        self.placeholder(b"D");
+        let time = text.parse::<UnixMs>().ok().filter(|time| time.to_string() == text);
+        self.time_or_text(b'D', time.map(|time| time.0), text);
+    }
+
+    fn milliseconds(&mut self, text: &str) {
+        let time = text.parse::<u64>().ok().filter(|time| time.to_string() == text);
+        self.time_or_text(b'M', time, text);
+    }
+
+    fn time_or_text(&mut self, letter: u8, time: Option<u64>, text: &str) {
+        let Some(time) = time.filter(|time| *time <= MAX_TIME_MS) else { return self.text(text) };
+        self.placeholder(&[letter]);
         let base = std::mem::replace(self.tables.clock(self.scope), time);
         self.operands.delta(base, time);
     }

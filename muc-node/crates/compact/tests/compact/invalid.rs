@@ -46,6 +46,7 @@ fn malformed_frame_names_its_cause() {
         (with_body("x&Sr", &[]), "read-only"),
         (with_body("&T&Su", &string(&[b'x'; 257])), "too long"),
         (with_body("&D", &[1]), "out of range"),
+        (with_body("&M", &[1]), "out of range"),
         (with_body("&T", &[3, 0xff]), "deflate"),
         (with_body("&T", &[1]), "deflate"),
         (with_body("&T", &trailing), "deflate"),

@@ -146,3 +146,24 @@ fn report_of_20_unreachable_sites_costs_little_more_than_their_names() {
     });
     assert!(size <= 200, "the report has {size} bytes");
 }
+
+#[test]
+fn mark_on_a_known_alert_costs_two_bytes() {
+    let mut plain = Pair::new();
+    let mut marked = Pair::new();
+    for n in 1..=20 {
+        let chat = Chat { n, ..Chat::FIRST }.xml();
+        let version = 1_795_176_000_123 + n * 1001;
+        let mark = format!("<acknowledged xmlns='urn:warren:alerts:0' scope='5f0c11d29b41e6d0' v='{version}'/><fmuc");
+        let extra = marked.send(0, &chat.replace("<fmuc", &mark)) - plain.send(0, &chat);
+        assert!(n <= 2 || extra == 2, "mark {n} has {extra} bytes");
+    }
+}
+
+#[test]
+fn version_of_an_alert_keeps_any_spelling() {
+    let mut pair = Pair::new();
+    for version in ["0", "1795176000123", "007", "+7", "-7", "253402300800000", "18446744073709551616", "soon"] {
+        pair.send(0, &message(&format!("<firing xmlns='urn:warren:alerts:0'><alert v='{version}'/></firing>")));
+    }
+}

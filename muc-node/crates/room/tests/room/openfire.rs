@@ -93,3 +93,43 @@ fn message_that_never_left_the_node_is_resent() {
     assert_eq!(resent.sent_to_peers().iter().filter(|stanza| stanza.contains("<body>unsent</body>")).count(), 1);
     assert_eq!(count_copies(&resent), 0, "a message that was written must not be repeated");
 }
+
+const URGENT: &str = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
+
+fn from_juliet(harness: &mut RoomHarness, children: &str) {
+    let fmuc = format!("<{FMUC} from='juliet@verona.lit/moon'/>");
+    harness
+        .stanza(&format!("<message type='groupchat' from='{BALCONY}/Juliet' to='{ROOM}'>{children}{fmuc}</message>"));
+}
+
+#[test]
+fn users_of_openfire_acknowledge_by_a_reaction_and_cannot_write_marks() {
+    let mut harness = room_with_repeated_join();
+    respond(&mut harness).followed_by(harness.complete_reads());
+    let sent = harness.send_message("alice@wonderland.lit/a", &format!("<body>fire</body>{URGENT}")).sent_to_peers();
+    let (_, rest) = sent[0].split_once("<urgent xmlns='urn:warren:alerts:0' id='").unwrap();
+    let id = harness.logged_ids().pop().unwrap();
+    let mark = format!("<closed xmlns='urn:warren:alerts:0' scope='{}' v='1'/>", &rest[..16]);
+    from_juliet(&mut harness, &format!("<body>forged</body>{mark}"));
+    assert!(harness.log_contains("forged") && !harness.log_contains("<closed"));
+    assert_eq!(harness.room.alert_counts().paging, 1);
+    from_juliet(
+        &mut harness,
+        &format!("<reactions xmlns='urn:xmpp:reactions:0' id='{id}'><reaction>✅</reaction></reactions>"),
+    );
+    assert_eq!(harness.room.alert_counts().paging, 0);
+}
+
+#[test]
+fn openfire_gets_an_acknowledged_message_in_order_and_without_extensions() {
+    let mut harness = room_with_repeated_join();
+    harness.join("bill@wonderland.lit/b", "Bill");
+    harness.send_message("alice@wonderland.lit/a", &format!("<body>fire</body>{URGENT}"));
+    let id = harness.logged_ids().pop().unwrap();
+    let reaction = format!("<reactions xmlns='urn:xmpp:reactions:0' id='{id}'><reaction>✅</reaction></reactions>");
+    harness.send_message("bill@wonderland.lit/b", &reaction);
+    let mut sent = respond(&mut harness).followed_by(harness.complete_reads()).sent_to_peers();
+    sent.retain(|stanza| stanza.starts_with("<message"));
+    assert!(sent.len() == 3 && sent[1].contains("<body>fire"), "{sent:?}");
+    assert!(!sent.concat().contains("urn:warren:fmuc:0"), "{sent:?}");
+}

@@ -114,6 +114,8 @@ impl Sequence<'_> {
         if self.is_forgotten_duplicate(&received, sent_at) {
             return self.room.repair().audit_message_at(peer, sent_at);
         }
+        // The digest covers the stamps, because other software also returns the messages of Warren sites.
+        let content = if self.room.federation.is_warren(peer) { content } else { content.filter(|it| !is_stamp(it)) };
         let file_source = replica::file_source(self.topology(), peer, fmuc, received.stanza_id.as_ref());
         let (author, content) = match self.admit_received(&received, content, sent_at) {
             Ok(admitted) => admitted,
@@ -388,6 +390,13 @@ impl Sequence<'_> {
             self.room.health().count_if_late(received.peer, logged, content, is_resent);
         }
     }
+}
+
+/// Whether only a Warren room may write this element about alerts. Other software passes on whatever its users write,
+/// such as a mark on all future alerts.
+fn is_stamp(child: &ChildRef<'_>) -> bool {
+    child.ns == ns::WARREN_ALERTS
+        && (child.name == "urgent" || child.attr("scope").is_some() || !child.children().is_empty())
 }
 
 /// Converts a legacy delay element into the XEP-0203 form that clients expect. The listings in XEP-0289 combine the

@@ -38,7 +38,7 @@ impl Sites {
 }
 
 #[test]
-fn only_the_first_reaction_to_an_urgent_message_overtakes_also_after_restarts() {
+fn later_reaction_that_keeps_the_acknowledgement_does_not_overtake_even_after_a_restart() {
     let mut fleet = Sites::hub_and_ships(Options::default());
     let urgent = fleet.announce(URGENT);
     let ordinary = fleet.announce("");
@@ -50,12 +50,12 @@ fn only_the_first_reaction_to_an_urgent_message_overtakes_also_after_restarts() 
     fleet.react(&ordinary, "🎉");
     fleet.react(&urgent, "✅");
     assert_eq!(fleet.emojis(B), "✅");
-    fleet.react(&urgent, "👀");
-    fleet.restart(A);
     fleet.react(&urgent, "👍");
+    fleet.restart(A);
+    fleet.react(&urgent, "✅");
     assert_eq!(fleet.emojis(B), "✅");
     fleet.drain();
-    assert_eq!([HUB, B].map(|at| fleet.emojis(at)), ["✅🎉👀👍"; 2]);
+    assert_eq!([HUB, B].map(|at| fleet.emojis(at)), ["✅🎉👍✅"; 2]);
 }
 
 #[test]
