@@ -7,6 +7,7 @@ mod sites;
 
 use anyhow::Result;
 
+pub use self::sender::notification;
 use crate::Bound;
 
 /// Selects all measurements.
