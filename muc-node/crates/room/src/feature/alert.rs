@@ -136,7 +136,6 @@ pub(crate) fn on_append(room: &mut Room, logged: &DecodedRow) {
 pub(super) fn on_publish(room: &mut Room, logged: &DecodedRow, content: &Content) {
     if let (Payload::Message(message), Some(author), Some(_)) = (&logged.payload, &logged.row.jid, &logged.row.ingress)
         && !wire::has_stamps(content)
-        && !webhook::has_webhook_address(author)
         && let stamps = stamps::implied(room, author, content, Some(logged))
         && !stamps.is_empty()
     {

@@ -14,6 +14,7 @@ use super::wire::{self, MAX_MARKS, mark_element, urgent_element};
 use crate::feature::acknowledgement::{MAX_ACKNOWLEDGEMENT_BYTES, reaction_target, reactions};
 use crate::feature::is_transient_message;
 use crate::feature::urgent::{is_guest_of_any_site, is_urgent};
+use crate::feature::webhook::has_webhook_address;
 use crate::mention;
 use crate::room::Room;
 use crate::state::DecodedRow;
@@ -59,7 +60,10 @@ pub(super) fn implied(room: &Room, author: &Jid, content: &Content, logged: Opti
         || logged.map_or_else(|| set.next_mark_version(person(), room.outbox.now().wall), |it| it.row.sent_at);
     if let Some(corrected) = mention::corrected_id(content) {
         stamps.extend(own_message(room, author, &corrected).map(|scope| urgent_element(scope.id)));
-    } else if is_urgent(content) && crate::body::visible(content).is_some() {
+    } else if is_urgent(content)
+        && crate::body::visible(content).is_some()
+        && (logged.is_none() || !has_webhook_address(author))
+    {
         let id = logged.map_or_else(|| new_id(room, author), |it| Id::of(&[&room.info.id_of(&it.row)]));
         stamps.push(urgent_element(id));
     }

@@ -95,9 +95,9 @@ pub(super) fn marks(content: &Content) -> impl Iterator<Item = (MarkKind, Option
     })
 }
 
-fn to_element(entry: &Entry) -> Option<El> {
+fn to_element(entry: &Entry) -> El {
     let element = El::new("alert").attr_opt("page", entry.is_critical().then_some("true"));
-    Some(match entry {
+    match entry {
         Entry::Fired(Firing { id, key, group, details, names, .. }) => element
             .attr("id", id.to_string())
             .attr("key", key.to_string())
@@ -110,8 +110,8 @@ fn to_element(entry: &Entry) -> Option<El> {
         Entry::Ended(End { key, version, at, .. }) => {
             element.attr("key", key.to_string()).attr("v", version.0.to_string()).attr("end", at.0.to_string())
         }
-        Entry::Marked(_) => return None,
-    })
+        Entry::Marked(mark) => mark_element(mark.kind, mark.scope, mark.version),
+    }
 }
 
 /// The entries of one message.
@@ -119,6 +119,7 @@ fn to_element(entry: &Entry) -> Option<El> {
 struct Part {
     firing: Vec<El>,
     resolved: Vec<El>,
+    marks: Vec<El>,
     /// Whether the entries are critical, and their combined message. The entries of a part agree in both.
     class: Option<(bool, Option<Id>)>,
     bytes: usize,
@@ -132,7 +133,7 @@ impl Part {
             .attr_opt("in", message.map(|id| id.to_string()));
         let firing = (scope.is_some() || !self.firing.is_empty()).then(|| firing.children(self.firing));
         let resolved = (!self.resolved.is_empty()).then(|| El::ns("resolved", NS).children(self.resolved));
-        firing.into_iter().chain(resolved).collect()
+        firing.into_iter().chain(resolved).chain(self.marks).collect()
     }
 }
 
@@ -140,7 +141,7 @@ impl Part {
 pub(in crate::feature) fn to_contents(batch: &Batch, text_bytes: Option<usize>) -> (Content, Vec<Content>) {
     let mut parts = vec![Part { bytes: text_bytes.unwrap_or_default(), ..Part::default() }];
     for entry in &batch.entries {
-        let Some(element) = to_element(entry) else { continue };
+        let element = to_element(entry);
         let bytes = element.to_bytes().len();
         let class = (entry.is_critical(), if let Entry::Fired(firing) = entry { firing.message } else { None });
         let fits = |part: &Part| part.class.is_none_or(|it| it == class && part.bytes + bytes <= MAX_ENTRY_BYTES);
@@ -150,7 +151,11 @@ pub(in crate::feature) fn to_contents(batch: &Batch, text_bytes: Option<usize>) 
         if let Some(part) = parts.last_mut() {
             part.class = Some(class);
             part.bytes += bytes;
-            if matches!(entry, Entry::Fired(_)) { &mut part.firing } else { &mut part.resolved }.push(element);
+            match entry {
+                Entry::Fired(_) => part.firing.push(element),
+                Entry::Ended(_) => part.resolved.push(element),
+                Entry::Marked(_) => part.marks.push(element),
+            }
         }
     }
     let shown = text_bytes.map(|_| parts.remove(0).into_content(batch.scope));
