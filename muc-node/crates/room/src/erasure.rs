@@ -17,6 +17,7 @@ use crate::ids::Keys;
 use crate::payload::{Message, Payload, RoleChange};
 use crate::store_tools::{Author, prosody_occupant_id};
 
+pub use crate::feature::alert::erased_alert_rows;
 pub use crate::feature::erased_users::ErasedUsers;
 pub use crate::federation::presence::listing_removal;
 pub use crate::federation::removal::{request_rows, stored_site_states};

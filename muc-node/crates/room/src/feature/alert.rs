@@ -26,6 +26,7 @@ use warren_xmpp::{Content, ns};
 use self::holds::Holds;
 pub(super) use self::list::{FEATURE, list_for_administrator};
 use self::messages::Messages;
+pub use self::records::erased_alert_rows;
 pub(crate) use self::stamps::needs_no_voice;
 pub(super) use self::stamps::{stamp, urgent_stamp};
 pub(crate) use self::wire::{ends_pages, has_marks, is_from_webhook, paging_ids};
@@ -33,6 +34,7 @@ pub(super) use self::wire::{is_firing, to_contents, without_stamps};
 use super::urgent::is_guest_of_any_site;
 use super::webhook;
 use crate::command::Post;
+use crate::ids::Keys;
 use crate::io::Effect;
 use crate::payload::{Message, Payload};
 use crate::render::contains;
@@ -111,9 +113,12 @@ impl Alerts {
 
 /// Identifies a person, who has an account of the same name on each of the room's equal sites.
 pub(super) fn person(info: &RoomInfo, user: &BareJid) -> Person {
-    let shared = user.node().filter(|_| info.policy().is_user_of_equal_site(user));
-    let address = shared.map(|name| info.jid().domain().with_node(name));
-    Person { id: Id(info.keys().message_digest(address.as_ref().unwrap_or(user), b"push ").0), jid: user.clone() }
+    identify(info.keys(), info.jid(), user, info.policy().is_user_of_equal_site(user))
+}
+
+fn identify(keys: &Keys, room: &BareJid, user: &BareJid, is_of_equal_site: bool) -> Person {
+    let address = user.node().filter(|_| is_of_equal_site).map(|name| room.domain().with_node(name));
+    Person { id: Id(keys.message_digest(address.as_ref().unwrap_or(user), b"push ").0), jid: user.clone() }
 }
 
 fn arrival(view: RoomView<'_>) -> Arrival {

@@ -1,11 +1,13 @@
 //! Stores the alerts as records, in the transaction of the entries that have changed them.
 
+use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_alerts::{Fact, Intake, IntakeFact, Key, Schedule, Set, State};
-use warren_model::{Now, RecordRow, Row, Seq, UnixMs};
+use warren_model::{Now, RecordRow, RoomRows, Row, Seq, UnixMs};
 
 use super::messages::{Messages, Reporting};
-use super::{Alerts, Holds};
+use super::{Alerts, Holds, identify};
+use crate::ids::Keys;
 use crate::state::Outbox;
 
 /// The start of the key of every [`Record`].
@@ -21,12 +23,29 @@ enum Record {
     Delivered(UnixMs),
 }
 
-fn write(key: String, record: Option<Record>, outbox: &mut Outbox) {
-    let Some(record) = record else { return outbox.persist(Row::RecordGone(key.into())) };
+fn to_row(key: String, record: Option<Record>) -> Row {
+    let Some(record) = record else { return Row::RecordGone(key.into()) };
     let mut body = Vec::new();
     // Serialising plain data into a `Vec` cannot fail.
     let _ = ciborium::into_writer(&record, &mut body);
-    outbox.persist(Row::Record(RecordRow { key: key.into(), body }));
+    Row::Record(RecordRow { key: key.into(), body })
+}
+
+fn write(key: String, record: Option<Record>, outbox: &mut Outbox) {
+    outbox.persist(to_row(key, record));
+}
+
+/// The changes that erase a user from the alerts of a stored room. `is_of_equal_site` is whether the room is shared with
+/// equal sites, and the user belongs to one of them.
+pub fn erased_alert_rows(rows: &RoomRows, user: &BareJid, is_of_equal_site: bool) -> Vec<Row> {
+    let Alerts { mut set, schedule, .. } = Alerts::restore(&rows.records, Now::default());
+    set.erase(&identify(&Keys::of(rows), &rows.room.jid, user, is_of_equal_site));
+    let keys = set.take_changes();
+    let row = |key: Key| {
+        let since = if let Key::Alert(id) = key { schedule.since(id) } else { None };
+        to_row(key.to_string(), set.fact(key).map(|fact| Record::Set(fact, since)))
+    };
+    keys.into_iter().map(row).collect()
 }
 
 impl Alerts {
