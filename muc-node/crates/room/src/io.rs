@@ -85,6 +85,13 @@ pub enum Input {
     },
     /// The outcome of an [`Effect::Push`] for a page.
     Paged(PageReport),
+    /// A page has reached one device of each of these users. It stays due for the others until [`Input::Paged`].
+    PageReached {
+        /// The request's `due`.
+        due: UnixMs,
+        /// Some of its recipients.
+        users: Vec<BareJid>,
+    },
     /// The time given by [`crate::Room::next_deadline`] has been reached.
     Tick,
     /// The room's FederatedRoom was deleted with `deletionPolicy: Destroy` (XEP-0045 10.9).

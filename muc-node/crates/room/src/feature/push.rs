@@ -97,6 +97,10 @@ pub(crate) fn on_report(room: &mut Room, report: &PageReport) {
     room.features.push.pages.on_report(report, room.outbox.now().mono);
 }
 
+pub(crate) fn on_reached(room: &mut Room, due: UnixMs, users: &[BareJid]) {
+    room.features.push.pages.on_reached(due, users);
+}
+
 /// Handles a message that has been logged and broadcast. Pages follow from the alerts instead.
 pub(super) fn on_message(room: &mut Room, logged: &DecodedRow, content: &Content) {
     if !room.info.site().has_push {

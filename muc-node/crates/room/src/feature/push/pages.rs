@@ -28,6 +28,9 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(90);
 struct Owed {
     /// Those that fell due after this time.
     after: UnixMs,
+    /// Those up to this time have reached some device. A page for later ones omits them, so that a failing device causes
+    /// no repeats on a working one.
+    reached: UnixMs,
     /// The `due` of the last request.
     due: UnixMs,
     retry_at: Duration,
@@ -94,6 +97,14 @@ impl Pages {
         self.note_change();
     }
 
+    pub(super) fn on_reached(&mut self, due: UnixMs, users: &[BareJid]) {
+        for user in users {
+            if let Some(owed) = self.owed.get_mut(user) {
+                owed.reached = owed.reached.max(due);
+            }
+        }
+    }
+
     fn note_change(&mut self) {
         self.next_retry = self.owed.values().map(|owed| owed.retry_at).min();
         self.has_progress = true;
@@ -130,7 +141,11 @@ impl Pages {
             if summons.call != Call::Ordinary {
                 for (user, _) in &recipients {
                     let after = self.owed.get(user).map_or(self.requested, |owed| owed.after);
-                    self.owed.insert(user.clone(), Owed { after, due: summons.due, retry_at: now + REPORT_TIMEOUT });
+                    let reached = self.owed.get(user).map_or(after, |owed| owed.reached);
+                    self.owed.insert(
+                        user.clone(),
+                        Owed { after, reached, due: summons.due, retry_at: now + REPORT_TIMEOUT },
+                    );
                 }
                 request(view, notification, Some(summons.due), recipients, outbox);
             } else if informs_bystanders {
@@ -163,7 +178,10 @@ impl Pages {
             let calls =
                 attempts.iter().enumerate().skip(first).filter_map(|(at, it)| Some((at, it.call_for(&person)?)));
             let calls: Vec<_> = calls.filter(|(_, call)| !is_outsider || *call == Call::NamedPage).collect();
-            let page = Summons::of(&calls, attempts, |_, call| call != Call::Ordinary);
+            let page_after = |time| {
+                Summons::of(&calls, attempts, |at, call| call != Call::Ordinary && attempts[at].attempt.due > time)
+            };
+            let page = owed.and_then(|owed| page_after(owed.reached)).or_else(|| page_after(after));
             let ordinary = Summons::of(&calls, attempts, |at, call| call == Call::Ordinary && is_new(at));
             if page.is_none() && owed.is_some() {
                 settled.insert(user.clone());

@@ -81,6 +81,25 @@ fn failed_page_is_repeated_only_for_those_who_lack_it() {
 }
 
 #[test]
+fn new_page_omits_what_has_reached_one_device_and_the_retry_for_the_other_has_all() {
+    let mut room = room_with(config());
+    room.reports_pages = false;
+    let mut fail_on_one_device = |cause: fn(&mut RoomHarness) -> Effects| {
+        let effects = cause(&mut room);
+        for report in effects.page_reports(Some(5 * SECOND)) {
+            room.handle(Input::PageReached { due: report.due, users: report.users.clone() });
+            room.handle(Input::Paged(report));
+        }
+        let to_bob = |request: &&PushRequest| request.recipients.iter().any(|(user, _)| *user == account("bob"));
+        let page = &requests(&effects).into_iter().find(to_bob).unwrap().notification;
+        (page.is_alert, page.count)
+    };
+    assert_eq!(fail_on_one_device(|room| write(room, ALICE, "fire", URGENT)), (false, 1));
+    assert_eq!(fail_on_one_device(|room| room.advance(SECOND).followed_by(fire(room, "db1"))), (true, 1));
+    assert_eq!(fail_on_one_device(|room| room.advance(5 * SECOND)), (false, 2));
+}
+
+#[test]
 fn failed_page_is_not_repeated_after_the_end_of_its_alert() {
     for is_resolved in [true, false] {
         let (mut room, report) = room_with_unreported_page();
