@@ -15,7 +15,7 @@ use warren_model::clock_guard::Reading;
 use warren_model::notification::PageReport;
 use warren_model::people::{Names, People};
 use warren_model::push::Push;
-use warren_model::{Blocklists, Groups};
+use warren_model::{Blocklists, Groups, UnixMs};
 use warren_node::Input;
 use warren_store::accounts::AccountStore;
 use warren_store::files::FileStore;
@@ -112,6 +112,12 @@ struct NodeHost {
     push: PushSender,
 }
 
+impl NodeHost {
+    fn submit(&self, input: Input) -> BoxFuture<'_, ()> {
+        Box::pin(async { self.control.run(|driver| driver.submit(input)).await.unwrap_or_default() })
+    }
+}
+
 impl Host for NodeHost {
     fn send_to_session(&self, stanza: Bytes) {
         self.c2s.send(stanza);
@@ -143,9 +149,12 @@ impl Host for NodeHost {
         self.push.enqueue(push, receipt);
     }
 
+    fn report_page_reached(&self, room: BareJid, due: UnixMs, users: Vec<BareJid>) -> BoxFuture<'_, ()> {
+        self.submit(Input::PageReached { room, due, users })
+    }
+
     fn report_page(&self, room: BareJid, report: PageReport) -> BoxFuture<'_, ()> {
-        let input = Input::Paged(room, report);
-        Box::pin(async { self.control.run(|driver| driver.submit(input)).await.unwrap_or_default() })
+        self.submit(Input::Paged(room, report))
     }
 
     fn read_clock(&self) -> Reading {
@@ -174,7 +183,7 @@ impl Host for NodeHost {
     }
 
     fn set_people(&self, names: Option<Names>) -> BoxFuture<'_, ()> {
-        Box::pin(async { self.control.run(|driver| driver.submit(Input::Accounts(names))).await.unwrap_or_default() })
+        self.submit(Input::Accounts(names))
     }
 
     fn people(&self) -> BoxFuture<'_, Arc<People>> {

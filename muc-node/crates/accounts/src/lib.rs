@@ -226,6 +226,8 @@ pub trait Host: Send + Sync {
     fn forward(&self, stanza: Stanza);
     /// Queues a notification for a push service. A page comes with a receipt.
     fn push(&self, push: Push, receipt: Option<Receipt>);
+    /// Tells a room that its page has reached a device of each of `users`.
+    fn report_page_reached(&self, room: BareJid, due: UnixMs, users: Vec<BareJid>) -> BoxFuture<'_, ()>;
     /// Passes the outcome of a page to its room.
     fn report_page(&self, room: BareJid, report: PageReport) -> BoxFuture<'_, ()>;
     /// Counts a notification whose recipients could not be looked up.

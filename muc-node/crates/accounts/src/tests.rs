@@ -38,6 +38,7 @@ struct Recorder {
     request_delay: Mutex<Duration>,
     pushes: Mutex<Vec<Push>>,
     receipts: Mutex<Vec<(Push, Receipt)>>,
+    reached: Mutex<Vec<(UnixMs, Vec<BareJid>)>>,
     reports: Mutex<Vec<PageReport>>,
 }
 
@@ -61,6 +62,11 @@ impl Host for Recorder {
     fn push(&self, push: Push, receipt: Option<Receipt>) {
         self.receipts.lock().unwrap().extend(receipt.map(|receipt| (push.clone(), receipt)));
         self.pushes.lock().unwrap().push(push);
+    }
+
+    fn report_page_reached(&self, _: BareJid, due: UnixMs, users: Vec<BareJid>) -> BoxFuture<'_, ()> {
+        self.reached.lock().unwrap().push((due, users));
+        Box::pin(async {})
     }
 
     fn report_page(&self, room: BareJid, report: PageReport) -> BoxFuture<'_, ()> {

@@ -43,7 +43,10 @@ impl Node {
             Input::Gateway(event) => direct::handle_event(self, event, now),
             Input::Read(read, result) => self.handle_read_result(read, result, now),
             Input::Store(completions) => self.handle_completions(completions, now),
-            Input::Paged(room, report) => self.host.report_page(&room, report, now),
+            Input::Paged(room, report) => self.host.report_page(&room, warren_room::Input::Paged(report), now),
+            Input::PageReached { room, due, users } => {
+                self.host.report_page(&room, warren_room::Input::PageReached { due, users }, now);
+            }
             Input::Change { call, change } => self.calls(now).submit(call, change),
             Input::RequestReports { call, objects } => {
                 let local =

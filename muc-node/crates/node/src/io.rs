@@ -102,6 +102,15 @@ pub enum Input {
     Store(Vec<Completion>),
     /// An outcome of a page that this room has requested with [`Request::Push`].
     Paged(BareJid, PageReport),
+    /// See [`warren_room::Input::PageReached`].
+    PageReached {
+        /// The room that has requested the page.
+        room: BareJid,
+        /// The request's `due`.
+        due: UnixMs,
+        /// Some of its recipients.
+        users: Vec<BareJid>,
+    },
     /// A call to apply or remove a configuration object. Results in a [`Request::CallResult`].
     Change {
         /// The call's id, which is returned with the result.

@@ -35,6 +35,8 @@ pub(super) struct Pages {
 struct Ledger {
     pacer: Pacer,
     partial: HashMap<Recipient, PartialDelivery>,
+    /// The users who have a page on some device, by room and `due`.
+    reached: BTreeMap<(BareJid, UnixMs), Vec<BareJid>>,
     /// By room, `due` and `retry_after`.
     reports: BTreeMap<(BareJid, UnixMs, Option<Duration>), Vec<BareJid>>,
 }
@@ -153,7 +155,9 @@ impl Receipt {
             Some((_, taken)) => *taken = (*due).max(*taken),
             None => partial.devices.push((device.clone(), *due)),
         }
+        ledger.reached.entry((recipient.room.clone(), *due)).or_default().push(recipient.user.clone());
         drop(ledger);
+        pages.reported.notify_one();
         self.dismiss();
     }
 
@@ -182,7 +186,11 @@ pub(crate) async fn send_reports(accounts: Accounts) {
     loop {
         tokio::select! {
             () = pages.reported.notified() => {
+                let reached = mem::take(&mut pages.ledger().reached);
                 let reports = mem::take(&mut pages.ledger().reports);
+                for ((room, due), users) in reached {
+                    accounts.0.host.report_page_reached(room, due, users).await;
+                }
                 for ((room, due, retry_after), users) in reports {
                     accounts.0.host.report_page(room, PageReport { due, users, retry_after }).await;
                 }

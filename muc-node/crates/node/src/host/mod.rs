@@ -49,7 +49,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::notification::PageReport;
 use warren_model::rows::Tombstone;
 use warren_model::{Completion, Now, QueryResult, RoomRows, Routed, Seq, Shard};
 use warren_room::{NewRoom, ReadId, Room, Site};
@@ -390,11 +389,11 @@ impl RoomHost {
     }
 
     /// Passes the outcome of a page to its room. A room that misses the report requests the page again.
-    pub(crate) fn report_page(&mut self, room: &BareJid, report: PageReport, now: Now) {
+    pub(crate) fn report_page(&mut self, room: &BareJid, report: warren_room::Input, now: Now) {
         let Some(&key) = self.keys_by_jid.get(room) else { return };
         self.visit(key, now, |hosted, cx| {
             if hosted.accepts_input() {
-                hosted.feed_room(warren_room::Input::Paged(report), None, cx);
+                hosted.feed_room(report, None, cx);
                 hosted.update_idle_timer(cx.now.mono);
             }
         });

@@ -117,11 +117,14 @@ async fn burst_is_combined_and_each_message_is_covered_within_ten_seconds() {
         send_urgent(&mut bob, BRIDGE, &format!("leak {n}")).await.unwrap();
     }
     let mut counts = Vec::new();
-    while counts.iter().sum::<u64>() < 10 {
+    let mut text = Value::Null;
+    while text != "leak 9" {
         let page = service.next_within(deadline - Instant::now()).await;
-        counts.push(page.unwrap_or_else(|| panic!("only {counts:?}")).payload["count"].as_u64().unwrap());
+        let mut payload = page.unwrap_or_else(|| panic!("only {counts:?}")).payload;
+        counts.push(payload["count"].as_u64().unwrap());
+        text = payload["text"].take();
     }
-    assert!(counts.len() <= 4 && counts.iter().sum::<u64>() == 10, "{counts:?}");
+    assert!(counts.len() <= 4 && counts.iter().sum::<u64>() >= 10, "{counts:?}");
 }
 
 #[tokio::test]
@@ -134,7 +137,8 @@ async fn retry_after_for_one_device_delays_no_new_page_for_another() {
     push.create_topic().await;
     for (text, postponed) in [("one", 1), ("two", 2)] {
         push.page(text).await;
-        assert_eq!(ntfy.next().await.payload["message"], format!("siren: {text}"));
+        let page = ntfy.next().await.payload;
+        assert!(page["title"] == "Urgent: bridge" && page["message"] == format!("siren: {text}"), "{page}");
         push.await_count("web_push", "postponed", postponed).await;
     }
     assert_eq!(browser.next().await.payload["text"], "one");

@@ -79,6 +79,8 @@ async fn retry_goes_only_to_the_failing_device_and_a_new_page_to_both() {
     node.request_page(storm.clone(), 5, &[ANN]);
     let [(working, first), (failing, second)] = node.take_receipts().await;
     first.confirm(&working.target);
+    let reached = eventually("the first device", || node.host.reached.lock().unwrap().pop()).await;
+    assert_eq!(reached, (UnixMs(5), vec![rows::bare(ANN)]));
     second.postpone(SLOW_RETRY);
     assert_eq!(node.take_report(5, ANN).await, Some(SLOW_RETRY));
 
