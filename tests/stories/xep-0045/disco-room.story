@@ -19,6 +19,7 @@ hatter receives
       <feature var='urn:xmpp:sid:0'/>
       <feature var='urn:xmpp:occupant-id:0'/>
       <feature var='urn:warren:sites:0'/>
+      <feature var='urn:warren:alerts:0'/>
       <feature var='urn:warren:members:0'/>
       <feature var='urn:warren:delivery:0'/>
       <feature var='muc_membersonly'/>
