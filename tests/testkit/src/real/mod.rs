@@ -15,8 +15,8 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use jid::{BareJid, Jid};
 use minidom::Element;
 use tokio::runtime::Runtime;
-use warren_model::UnixMs;
-use warren_model::config::{AuthMethod, ComponentConfig, S2sConfig, Transport};
+use warren_model::config::{ComponentConfig, S2sConfig, Transport};
+use warren_model::{AuthMethod, UnixMs};
 use warren_store::{Backend, Incarnation, Postgres, PostgresOptions};
 use warren_test_postgres::Server;
 
