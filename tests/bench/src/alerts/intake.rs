@@ -15,8 +15,9 @@ use crate::{Bound, Limit};
 
 const RATE_TIME: Duration = Duration::from_mins(1);
 const RATE_SENDERS: usize = 32;
-/// The product's limit on open critical alerts. The posts then continue at the next webhook.
+/// The product's limits on open critical alerts. The posts fill one webhook after another.
 const ALERTS_PER_WEBHOOK: usize = 20_000;
+const ALERTS_PER_ROOM: usize = 50_000;
 const BODIES: usize = 8;
 const BODY_BYTES: usize = 4_000_000;
 /// All bodies together almost fill a webhook.
@@ -31,10 +32,9 @@ pub async fn rate() -> Result<Bound> {
     let start = Instant::now();
     let senders = (0..RATE_SENDERS).map(async |_| {
         let mut sender = Sender::new(&site);
-        while start.elapsed() < RATE_TIME
-            && let Some(webhook) = WEBHOOKS.get(posted.get() / ALERTS_PER_WEBHOOK)
-        {
+        while start.elapsed() < RATE_TIME && posted.get() < ALERTS_PER_ROOM {
             let number = posted.replace(posted.get() + 1);
+            let webhook = WEBHOOKS[number / ALERTS_PER_WEBHOOK];
             sender.post(webhook, &notification(&name(number), "critical", 1).to_string()).await?;
             in_time.set(in_time.get() + usize::from(start.elapsed() <= RATE_TIME));
         }
@@ -51,9 +51,8 @@ pub async fn rate() -> Result<Bound> {
         ratio: figure(in_time.get()),
         limit: Limit::AtLeast(10_000.0),
         figures: format!(
-            "{} of at most {} in {elapsed:.1?}; {retries} retries, {cpu_time:.1?} of CPU time, {megabytes} MB",
-            posted.get(),
-            WEBHOOKS.len() * ALERTS_PER_WEBHOOK
+            "{} of at most {ALERTS_PER_ROOM} in {elapsed:.1?}; {retries} retries, {cpu_time:.1?} of CPU time, {megabytes} MB",
+            posted.get()
         ),
     })
 }

@@ -45,9 +45,11 @@ impl DirectClient {
         loop {
             let list = self.request_alerts(room, alerts.len()).await?;
             alerts.extend(list.children().map(ListedAlert::parse));
-            if list.children().count() < MAX_ROWS_PER_REQUEST {
+            let counts = OPEN_STATES.iter().map(|state| list.attr(*state).unwrap_or_default().parse::<usize>());
+            if alerts.len() >= counts.sum::<Result<usize, _>>()? {
                 return Ok(alerts);
             }
+            ensure!(list.children().next().is_some(), "{room} lists fewer alerts than it counts");
         }
     }
 
