@@ -169,7 +169,6 @@ test("hidden entries neither fill the window nor end a load", async () => {
   await history.loadOlder();
   assert.deepEqual([shown(), history.atStart, history.atEnd, history.lastId], [["0", "1001"], true, true, "2001"]);
   history.clear();
-  await history.loadAround("0");
-  await history.loadNewer();
-  assert.deepEqual(shown(), ["0", "1001"]);
+  await history.loadAround("500");
+  assert.deepEqual([history.has("500"), history.shownFor("500")], [true, "1001"]);
 });

@@ -169,6 +169,7 @@ test("a storm is acknowledged at once, and hundreds of hidden entries displace n
     await ann.press(".inbox .more");
     await waitForCount(ann, ".inbox .alert", shown);
   }
+  const link = await ann.page.$eval(".inbox .alert:last-child a.name", (name) => name.href);
   await ann.press(".inbox .acknowledge", "Acknowledge all");
   await waitForCount(ann, ".inbox .alert[data-state=acknowledged]", 500);
   await ann.waitForNo(".sidebar .urgent-label");
@@ -182,6 +183,8 @@ test("a storm is acknowledged at once, and hundreds of hidden entries displace n
   const bob = await member("bob");
   await bob.waitForMessage("The migration starts now");
   await bob.waitFor(".edge", "no earlier messages");
+  await bob.page.goto(link);
+  await bob.waitFor("article.linked .counts", "500");
   await bob.press(".panel .close", "Close all");
   await bob.submitDialog();
   await ann.waitFor(".inbox", "You are up to date");
@@ -193,7 +196,7 @@ test("a person outside the room follows the alerts that name them", async () => 
   await tina.page.goto(INBOX);
   const pump = alert("PumpStopped", "bilge", "critical", "@tina the pump has stopped");
   await notify([pump]);
-  await tina.waitFor(".inbox .alert[data-state=paging]", "PumpStopped");
+  await tina.waitFor(".inbox .alert[data-state=paging]", "For you");
   await tina.waitFor(".sidebar .urgent-label", "1");
   await ann.press(".panel .acknowledge");
   await tina.waitFor(".inbox .alert[data-state=acknowledged]", "ann");

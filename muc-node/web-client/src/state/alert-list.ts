@@ -1,13 +1,14 @@
 // The open alerts of a room, or all alerts of one message. Only the room folds its log, so the list asks it again after
 // each change.
-import { fetchAlerts, hasEnded, parseListing } from "../xmpp/alerts";
+import { fetchAlerts, hasEnded, type Listing, parseListing } from "../xmpp/alerts";
 import { Failure, ignoreFailure } from "../xmpp/link";
 import type { Context } from "./context";
 
 export const FIRST_ROWS = 20;
-const MAX_ROWS_PER_REQUEST = 200;
 /** A storm causes one request in this time. */
 const MIN_INTERVAL_MS = 300;
+
+const totalOf = ({ paging, acknowledged, quiet, ended }: Listing) => paging + acknowledged + quiet + ended;
 
 export class AlertList {
   listing = parseListing();
@@ -26,12 +27,11 @@ export class AlertList {
   ) {}
 
   get open() {
-    const { paging, acknowledged, quiet } = this.listing;
-    return paging + acknowledged + quiet;
+    return this.total - this.listing.ended;
   }
 
   get total() {
-    return this.open + (this.scope ? this.listing.ended : 0);
+    return totalOf(this.listing);
   }
 
   /** An acknowledged urgent message is not open either, but a withdrawal opens it again. */
@@ -82,11 +82,13 @@ export class AlertList {
 
   async #fetch() {
     const { context, room, scope } = this;
-    const fetchFrom = (offset: number) =>
-      fetchAlerts(context.link, room, { scope, offset, max: Math.min(this.#limit - offset, MAX_ROWS_PER_REQUEST) });
+    const fetchFrom = (offset: number) => fetchAlerts(context.link, room, { scope, offset, max: this.#limit - offset });
     const listing = await fetchFrom(0);
-    for (let offset = MAX_ROWS_PER_REQUEST; offset < this.#limit; offset += MAX_ROWS_PER_REQUEST) {
-      listing.rows.push(...(await fetchFrom(offset)).rows);
+    // The room limits the size of a result.
+    while (listing.rows.length < Math.min(this.#limit, totalOf(listing))) {
+      const { rows } = await fetchFrom(listing.rows.length);
+      if (rows.length === 0) break;
+      listing.rows.push(...rows);
     }
     // A change between two requests can move a row to the next page.
     return { ...listing, rows: [...new Map(listing.rows.map((row) => [row.id, row])).values()] };

@@ -21,10 +21,10 @@ function without(candidates: Entry[], known: Entry[]) {
 /** A storm of alerts has hundreds of such entries. */
 const isHidden = ({ kind }: Entry) => kind === "other";
 
-/** Hidden entries take no room in the window, except as the cursors at its ends. */
-function withoutHidden(entries: Entry[]) {
+/** Hidden entries take no room in the window, except as the cursors at its ends and as the target of a link. */
+function withoutHidden(entries: Entry[], target?: string) {
   const ends = [entries.find(({ stored }) => stored), entries.findLast(({ stored }) => stored)];
-  return entries.filter((entry) => !isHidden(entry) || ends.includes(entry));
+  return entries.filter((entry) => !isHidden(entry) || ends.includes(entry) || entry.id === target);
 }
 
 /** Whether the room has inserted messages before this entry, so that an earlier window may have gaps. */
@@ -52,6 +52,8 @@ export class History {
   /** False while the user pages forward from a window that was just read. */
   #mayPredateRecovery = true;
   #messages?: Message[];
+  /** The entry to which the window has last been moved. */
+  #target?: string;
 
   constructor(
     private readonly read: (cursor: Cursor, max: number, filter?: Values) => Promise<Page>,
@@ -87,6 +89,12 @@ export class History {
 
   has(id: string) {
     return this.#entries.some((entry) => entry.id === id);
+  }
+
+  /** The id of the entry that a link to `id` shows. The alerts of a large message begin in hidden entries before it. */
+  shownFor(id: string) {
+    const index = this.#entries.findIndex((entry) => entry.id === id);
+    return this.#entries.slice(index).find((entry) => index >= 0 && !isHidden(entry))?.id ?? id;
   }
 
   receive(entry: Entry) {
@@ -128,6 +136,7 @@ export class History {
   /** Moves the window to an entry, or to the end of the log if the entry no longer exists. */
   loadAround(id: string) {
     return this.#load(async () => {
+      this.#target = id;
       if (this.has(id)) return;
       const older = await this.read({ before: id }, FIRST_PAGE_ENTRIES);
       const newer = await this.#readPastHidden({ after: older.entries.at(-1)?.id ?? "" }, PAGE_ENTRIES);
@@ -238,7 +247,7 @@ export class History {
   }
 
   #fit(all: Entry[], keep: "oldest" | "newest") {
-    const entries = withoutHidden(all);
+    const entries = withoutHidden(all, this.#target);
     let later = this.#later;
     if (entries.length > MAX_WINDOW_ENTRIES && keep === "newest") {
       entries.splice(0, entries.length - MAX_WINDOW_ENTRIES);

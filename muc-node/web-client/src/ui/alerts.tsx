@@ -111,7 +111,10 @@ function Row({ list, row, linked, entry, tabIndex }: Omit<Props, "first"> & { ro
       <Name class="name" dir="auto" href={linked ? href({ room: list.room, message }) : undefined}>
         {name}
       </Name>
-      <span class="state">{urgent && state === "paging" ? t.urgent : t.alertStates.get(state)}</span>
+      <span class="state">
+        {urgent && state === "paging" ? t.urgent : t.alertStates.get(state)}
+        {isOpen && row.namesUser && <span class="badge mentions">{t.forYou}</span>}
+      </span>
       {summary && (
         <p class="preview" dir="auto" title={summary}>
           {summary}
@@ -155,8 +158,8 @@ function Rows({ first, ...props }: Props) {
 }
 
 function Counts({ list }: { list: AlertList }) {
-  const { paging, quiet, acknowledged } = list.listing;
-  const counts = { paging, quiet, acknowledged, ended: list.total - list.open };
+  const { paging, acknowledged, quiet, ended } = list.listing;
+  const counts = { paging, acknowledged, quiet, ended };
   return (
     <span class="counts">
       {Object.entries(counts).map(

@@ -79,6 +79,7 @@ export function Transcript({
     () => new Map(messages.flatMap((message) => message.versions.map((id) => [id, message] as const))),
     [messages],
   );
+  const linkedMessage = linked && byId.get(room.history.shownFor(linked));
   const { pending } = room.inbox;
   const showNextMention = () => {
     const message = pending[0]?.id;
@@ -120,9 +121,9 @@ export function Transcript({
                 room={room}
                 message={message}
                 original={byId.get(message.reply?.id ?? "")}
-                grouped={grouped && message.id !== unreadId && byId.get(linked ?? "") !== message}
+                grouped={grouped && message.id !== unreadId && linkedMessage !== message}
                 late={late}
-                linked={byId.get(linked ?? "") === message}
+                linked={linkedMessage === message}
                 onIntent={onIntent}
               />
             )}

@@ -23,11 +23,12 @@ export function UrgentCount({ count }: { count: number }) {
 }
 
 export function EndedLabel({ list }: { list: AlertList }) {
-  const state = list.listing.rows.some((row) => row.state === "closed") ? "closed" : "resolved";
+  // A bot resolves its urgent message by closing it.
+  const isClosed = list.listing.rows.some(({ state, closedBy, author }) => state === "closed" && closedBy !== author);
   return (
     <span class="resolved-label">
       <Icon name="check" />
-      {t.alertStates.get(state)}
+      {t.alertStates.get(isClosed ? "closed" : "resolved")}
     </span>
   );
 }

@@ -27,6 +27,7 @@ function parseRow(alert: Element) {
     author: attr(alert, "author"),
     /** The row stands for an urgent message, and has no name. */
     urgent: isTrue(attr(alert, "urgent")),
+    namesUser: isTrue(attr(alert, "named")),
     sites: alert.getChildren("site").map((site) => withoutOverrides(site.getText())),
     acknowledgedBy: by.map((person) => attr(person, "nick")),
     hasOwnAcknowledgement: by.some((person) => isTrue(attr(person, "own"))),
@@ -45,6 +46,7 @@ export function parseListing(result?: Element) {
     acknowledged: count("acknowledged"),
     /** Warnings that nobody has acknowledged. */
     quiet: count("quiet"),
+    /** Only the list of a message has alerts that are no longer open. */
     ended: count("ended"),
     /** The scopes that together cover the alerts of all webhooks. */
     all: attr(result, "all").split(" ").filter(Boolean),

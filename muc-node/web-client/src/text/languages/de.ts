@@ -408,6 +408,7 @@ export default {
   },
   began: (age) => `Begann ${age}`,
   lastReported: (age) => `Zuletzt gemeldet ${age}`,
+  forYou: "Für Sie",
   justNow: "gerade eben",
   originalMessage: "Ursprüngliche Nachricht",
   acknowledgeAll: "Alle bestätigen",

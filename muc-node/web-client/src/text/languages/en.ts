@@ -390,6 +390,7 @@ const texts = {
   },
   began: (age: string) => `Began ${age}`,
   lastReported: (age: string) => `Last reported ${age}`,
+  forYou: "For you",
   justNow: "just now",
   originalMessage: "Original message",
   acknowledgeAll: "Acknowledge all",

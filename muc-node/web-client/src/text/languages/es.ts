@@ -400,6 +400,7 @@ export default {
   },
   began: (age) => `Comenzó ${age}`,
   lastReported: (age) => `Último aviso ${age}`,
+  forYou: "Para ti",
   justNow: "hace un momento",
   originalMessage: "Mensaje original",
   acknowledgeAll: "Confirmar todas",

@@ -406,6 +406,7 @@ export default {
   },
   began: (age) => `Déclenchée ${age}`,
   lastReported: (age) => `Dernier signalement ${age}`,
+  forYou: "Pour vous",
   justNow: "à l’instant",
   originalMessage: "Message d’origine",
   acknowledgeAll: "Tout acquitter",
