@@ -56,10 +56,13 @@ export class Scroller {
     this.#focusesTarget = inbox.has(linked);
     if (unread.count > 0) this.readUpTo = unread.position;
     const start = linked ?? (unread.count > 0 ? unread.position : "");
-    if (occupancy.archived) {
-      if (start)
-        await history.loadAround(start).then(() => (linked && history.isFull ? undefined : history.loadNewer()));
-      else if (!history.atEnd) await history.loadLatest();
+    if (occupancy.archived && start) {
+      await history.loadAround(start);
+      // Otherwise, the view would be at the window's end until the next page arrives.
+      if (linked) this.#target = ".linked";
+      if (!linked || !history.isFull) await history.loadNewer();
+    } else if (occupancy.archived && !history.atEnd) {
+      await history.loadLatest();
     }
     if (linked && !history.has(linked)) {
       context.report(t.messageGone, this.room.jid);
