@@ -18,7 +18,7 @@ service:
   files: {enabled: true}
   clients:
     notifications:
-      ntfy: {url: https://ntfy.example.org, tokenSecretRef: {name: ntfy, key: token}}
+      ntfy: {url: https://ntfy.example.org, tokenSecretRef: {name: ntfy, key: token}, includeText: true}
 certificate: {issuer: letsencrypt}
 server: {enabled: false}
 lobby: {enabled: false}
