@@ -182,13 +182,7 @@ impl Intake {
     }
 
     /// Applies a notification to `set`. Returns false if a bound has kept any of it out.
-    pub fn accept(
-        &mut self,
-        set: &mut Set,
-        posted: Posted<'_>,
-        (now, arrival): (Now, Arrival),
-        names: Names<'_>,
-    ) -> bool {
+    pub fn accept(&mut self, set: &mut Set, posted: Posted<'_>, now: Now, arrival: Arrival, names: Names<'_>) -> bool {
         let Posted { source, id, text, notification } = posted;
         let source_id = source.author.source();
         let is_urgent = notification.alerts.iter().any(|report| report.status != Status::Quiet);
@@ -214,7 +208,10 @@ impl Intake {
                 report: report.clone(),
                 due: now.mono + DOUBT_PERIOD,
             };
-            self.doubts.entry(series).or_insert_with(doubt);
+            let known = self.doubts.entry(series).or_insert_with(doubt);
+            if report.start >= known.report.start {
+                *known = Doubt { due: known.due, ..doubt() };
+            }
             self.changed.insert(IntakeKey::Doubt(series));
         }
 
@@ -237,7 +234,7 @@ impl Intake {
     }
 
     /// Accepts the doubts that nobody has corrected. Returns false if a bound has kept any of them out.
-    pub fn accept_doubts(&mut self, set: &mut Set, (now, arrival): (Now, Arrival), names: Names<'_>) -> bool {
+    pub fn accept_doubts(&mut self, set: &mut Set, now: Now, arrival: Arrival, names: Names<'_>) -> bool {
         let due: Vec<_> = self.doubts.extract_if(.., |_, doubt| doubt.due <= now.mono).collect();
         let mut is_whole = true;
         for (series, Doubt { source, group, report, .. }) in due {
@@ -245,7 +242,7 @@ impl Intake {
             let notification = Notification { group, is_complete: false, alerts: vec![report] };
             let id = series.child(now.wall).to_string();
             let posted = Posted { source: &source, id: &id, text: None, notification: &notification };
-            is_whole &= self.accept(set, posted, (now, arrival), names);
+            is_whole &= self.accept(set, posted, now, arrival, names);
         }
         is_whole
     }

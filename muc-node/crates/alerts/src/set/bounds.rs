@@ -1,12 +1,12 @@
 //! Limits what a set holds (`docs/reference/limits.md`). Forgetting an end or a mark can only cause a page.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warren_model::UnixMs;
 
 use super::{Key, Set};
-use crate::{Id, Kind};
+use crate::{Id, Kind, Scope, State};
 
 /// The open alerts of one webhook, in each of its two classes.
 const MAX_OPEN_PER_WEBHOOK: usize = 20_000;
@@ -117,7 +117,7 @@ impl Set {
     /// Forgets what is above a bound or older than [`Self::MAX_AGE`], and the ended alerts that are older than `max_age`.
     pub fn prune(&mut self, now: UnixMs, max_age: Option<Duration>) {
         let before = now.minus(Self::MAX_AGE);
-        let is_open = |id: Id| self.state(id).is_some_and(crate::State::is_open);
+        let is_open = |id: Id| self.state(id).is_some_and(State::is_open);
         let (open, ended): (Vec<_>, Vec<_>) =
             self.alerts.iter().map(|(id, alert)| (alert.arrival.at, *id)).partition(|(_, id)| is_open(*id));
         let unheard: Vec<_> = excess(open, before, usize::MAX).collect();
@@ -133,7 +133,9 @@ impl Set {
         }
         self.versions.retain(|source, version| *version >= before || self.loads.webhooks().any(|it| it == *source));
 
-        let is_needed = |scope| self.members(scope).any(|(id, _)| self.state(id) != Some(crate::State::Resolved));
+        let unresolved = self.alerts.iter().filter(|(id, _)| self.state(**id) != Some(State::Resolved));
+        let joined: BTreeSet<_> = unresolved.flat_map(|(_, alert)| alert.scopes()).collect();
+        let is_needed = |scope: Scope| joined.range(Scope::from(scope.id)..=scope).next().is_some();
         let marks = self.marks.iter().map(|(key, (mark, seen))| {
             // A mark that still counts never expires, and goes last at the bound.
             (if is_needed(mark.scope) { UnixMs(u64::MAX) } else { *seen }, *key)
@@ -142,7 +144,7 @@ impl Set {
             let Some((mark, _)) = self.marks.remove(&key) else { continue };
             self.changed.insert(Key::Mark(key));
             for (id, _) in self.members(mark.scope).collect::<Vec<_>>() {
-                self.dropped += usize::from(self.state(id) != Some(crate::State::Resolved));
+                self.dropped += usize::from(self.state(id) != Some(State::Resolved));
                 self.refresh(id);
             }
         }

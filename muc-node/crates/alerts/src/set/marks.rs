@@ -16,32 +16,42 @@ impl Set {
         self.members(mark.scope).map(|(id, _)| id).filter(|id| self.state(*id) != Some(State::Resolved)).collect()
     }
 
-    /// The marks whose scope includes `scope`, of one person or of all.
-    fn marks_over(&self, scope: Scope, closes: bool, person: Option<Id>) -> impl Iterator<Item = &Mark> {
-        let first = MarkKey { id: scope.id, closes, person: person.unwrap_or(Id::MIN), until: scope.until };
-        let last = MarkKey { person: person.unwrap_or(Id::MAX), until: UnixMs(u64::MAX), ..first };
-        self.marks.range(first..=last).filter(move |(key, _)| key.until >= scope.until).map(|(_, (mark, _))| mark)
+    /// One person's marks whose scope includes `scope`.
+    fn marks_by(&self, person: Id, scope: Scope, closes: bool) -> impl Iterator<Item = &Mark> {
+        let first = MarkKey { id: scope.id, closes, person, until: scope.until };
+        self.marks.range(first..=MarkKey { until: UnixMs(u64::MAX), ..first }).map(|(_, (mark, _))| mark)
+    }
+
+    /// The same for all people. It skips the narrower marks, of which a webhook's scope collects many over time.
+    fn marks_over(&self, scope: Scope, closes: bool) -> impl Iterator<Item = &Mark> {
+        let person_from = move |lowest: Id| {
+            let (key, _) =
+                self.marks.range(MarkKey { id: scope.id, closes, person: lowest, until: UnixMs(0) }..).next()?;
+            (key.id == scope.id && key.closes == closes).then_some(key.person)
+        };
+        let people = std::iter::successors(person_from(Id::MIN), move |last| person_from(Id(last.0.checked_add(1)?)));
+        people.flat_map(move |person| self.marks_by(person, scope, closes))
     }
 
     /// A mark that has closed the alert.
     pub fn closer(&self, alert: &Alert) -> Option<&Mark> {
-        alert.scopes().find_map(|scope| self.marks_over(scope, true, None).next())
+        alert.scopes().find_map(|scope| self.marks_over(scope, true).next())
     }
 
     /// Whether a person has closed the alert with this id, which the set may have forgotten since.
     pub(crate) fn is_closed(&self, id: Id) -> bool {
-        self.state(id) == Some(State::Closed) || self.marks_over(id.into(), true, None).next().is_some()
+        self.state(id) == Some(State::Closed) || self.marks_over(id.into(), true).next().is_some()
     }
 
     /// A person's acknowledgement, unless it is withdrawn. That of the alert's author does not count.
     pub fn acknowledgement(&self, alert: &Alert, person: Id) -> Option<&Mark> {
-        let last = alert.scopes().flat_map(|scope| self.marks_over(scope, false, Some(person))).max()?;
+        let last = alert.scopes().flat_map(|scope| self.marks_by(person, scope, false)).max()?;
         (last.kind == MarkKind::Acknowledged && person != alert.details.author.id).then_some(last)
     }
 
     /// The [`Self::acknowledgement`] of each person who has one.
     pub fn acknowledgements<'a>(&'a self, alert: &'a Alert) -> impl Iterator<Item = &'a Mark> {
-        let marks = alert.scopes().flat_map(|scope| self.marks_over(scope, false, None));
+        let marks = alert.scopes().flat_map(|scope| self.marks_over(scope, false));
         marks.filter(|mark| self.acknowledgement(alert, mark.person) == Some(mark))
     }
 

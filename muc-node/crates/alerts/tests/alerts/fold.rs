@@ -67,7 +67,7 @@ fn urgent_message() -> impl Strategy<Value = Entry> {
     (select(&URGENT[..]), VERSIONS).prop_map(|(id, version)| {
         let kind = Kind::Message { needs_each: true, is_for_all: false };
         let named = if id == URGENT[1] { vec![person("bob", 0), person("cy", 1)] } else { Vec::new() };
-        let details = Details { named, ..details(person("ann", 0), kind, id, version) };
+        let details = Details { named, start: UnixMs(version), ..details(person("ann", 0), kind, id, version) };
         Entry::Fired(Firing { id, key: id, group: None, message: None, pages: true, details, names: Vec::new() })
     })
 }
@@ -145,7 +145,8 @@ impl Model<'_> {
 
     fn alert(&self, id: Id) -> Option<Seen> {
         let firings: Vec<_> = self.firings().filter(|firing| firing.id == id).collect();
-        let details = firings.iter().map(|firing| &firing.details).max()?.clone();
+        let newest = firings.iter().map(|firing| &firing.details).max()?;
+        let details = Details { start: firings.iter().map(|firing| firing.details.start).min()?, ..newest.clone() };
         let pages = firings.iter().any(|firing| firing.pages);
         let current = firings.iter().filter(|firing| self.is_last_word(firing));
         let firing_on: BTreeSet<_> = current.map(|firing| firing.details.author.jid.domain().to_string()).collect();

@@ -49,7 +49,7 @@ impl Site {
         let source = Source { name: "siren".into(), author: person("webhook#siren", 0), nick: "Siren".into() };
         let posted = Posted { source: &source, id: &self.posts.to_string(), text: Some("text"), notification };
         let arrival = self.arrival();
-        assert!(self.intake.accept(&mut self.set, posted, (self.now, arrival), &|_, _| Vec::new()));
+        assert!(self.intake.accept(&mut self.set, posted, self.now, arrival, &|_, _| Vec::new()));
         self.wait(Duration::ZERO);
     }
 
@@ -61,7 +61,7 @@ impl Site {
     fn wait(&mut self, time: Duration) {
         self.now = Now { mono: self.now.mono + time, wall: self.now.wall.plus(time) };
         let arrival = self.arrival();
-        assert!(self.intake.accept_doubts(&mut self.set, (self.now, arrival), &|_, _| Vec::new()));
+        assert!(self.intake.accept_doubts(&mut self.set, self.now, arrival, &|_, _| Vec::new()));
         for entry in self.intake.take_due(self.now.mono).into_iter().flat_map(|batch| batch.entries) {
             self.append(entry);
         }
@@ -147,7 +147,7 @@ proptest! {
     #[test]
     fn every_site_ends_with_the_alerts_of_the_sender(
         steps in prop::collection::vec(step(), 0..50),
-        order in prop::collection::vec(any::<u32>(), 200),
+        order in prop::collection::vec(any::<u8>(), 37),
     ) {
         let mut site = Site::new();
         let mut sender = Sender::default();

@@ -29,8 +29,8 @@ use self::messages::Messages;
 pub use self::records::erased_alert_rows;
 pub(crate) use self::stamps::needs_no_voice;
 pub(super) use self::stamps::{stamp, urgent_stamp};
+pub(super) use self::wire::{continuation, is_firing, to_contents, without_stamps};
 pub(crate) use self::wire::{ends_pages, has_marks, is_from_webhook, paging_ids};
-pub(super) use self::wire::{is_firing, to_contents, without_stamps};
 use super::urgent::is_guest_of_any_site;
 use super::webhook;
 use crate::command::Post;
@@ -172,19 +172,19 @@ fn fold_logged(room: &mut Room, logged: &DecodedRow, message: &Message, content:
 /// Pages for a webhook's message that awaits the primary room, which may be unreachable.
 pub(super) fn on_forward(room: &mut Room, content: &Content, author: &Jid, nick: &str) {
     let Parts { view, features, .. } = room.split();
-    let touched = features.alerts.fold(&wire::parse_alerts(view, (author, nick, None), content), arrival(view));
+    let touched = features.alerts.fold(&wire::parse_alerts(view, author, nick, None, content), arrival(view));
     features.alerts.start_pages(touched, view);
 }
 
 /// Applies a notification of one of the room's webhooks. Returns false if a bound has kept any of it out.
-pub(super) fn accept(room: &mut Room, post: &Post, notification: &Notification, (author, nick): (&Jid, &str)) -> bool {
+pub(super) fn accept(room: &mut Room, post: &Post, notification: &Notification, author: &Jid, nick: &str) -> bool {
     let Parts { view, features, .. } = room.split();
     let alerts = &mut features.alerts;
     let source =
         Source { name: post.webhook.clone(), author: person(view.info, &author.to_bare()), nick: nick.to_owned() };
     let posted = Posted { source: &source, id: &post.id, text: Some(&post.text), notification };
     let names = |author: &BareJid, text: &str| names::in_text(view, author, text);
-    alerts.intake.accept(&mut alerts.set, posted, (view.now, arrival(view)), &names)
+    alerts.intake.accept(&mut alerts.set, posted, view.now, arrival(view), &names)
 }
 
 /// What the room's webhooks should log now.
@@ -195,7 +195,7 @@ pub(super) fn take_due_batches(room: &mut Room) -> Vec<Batch> {
     let Parts { view, features, outbox, .. } = room.split();
     let alerts = &mut features.alerts;
     let names = |author: &BareJid, text: &str| names::in_text(view, author, text);
-    if !alerts.intake.accept_doubts(&mut alerts.set, (view.now, arrival(view)), &names) {
+    if !alerts.intake.accept_doubts(&mut alerts.set, view.now, arrival(view), &names) {
         outbox.push(Effect::LimitExceeded("openAlerts"));
     }
     alerts.intake.take_due(view.now.mono)
@@ -210,8 +210,9 @@ pub(super) fn erase(room: &mut Room, user: &BareJid) {
 pub(crate) fn settle(room: &mut Room) {
     let removed = room.log.take_removed();
     let never_stops = injected(room.hooks.faults().pages_never_stop);
+    let has_peers = room.federation.peers().next().is_some();
     let mut holds = std::mem::take(&mut room.features.alerts.holds);
-    let released = holds.release(room.outbox.now().mono, |peer| overtaking::is_catching_up(room, peer));
+    let released = holds.release(room.outbox.now().mono, has_peers, |peer| overtaking::is_catching_up(room, peer));
     let Parts { view, features, outbox, .. } = room.split();
     let alerts = &mut features.alerts;
     alerts.holds = holds;

@@ -10,7 +10,7 @@ use warren_model::conversation::{HASH_CHARS, PREFIX, is_conversation};
 use warren_model::{Affiliation, Anonymity, LogKind, Now, PrivateMessages, Role, RoomConfig, Seq, UserCreated};
 use warren_xmpp::{Condition, Content, El, ErrorType, Head, MessageType, PresenceType, Stanza, ns};
 
-use super::{Feature, Incoming, create, is_transient_message, message, repeats, retract, subject, urgent};
+use super::{Feature, Incoming, alert, create, is_transient_message, message, repeats, retract, subject, urgent};
 use crate::attachment;
 use crate::federation::conversation::creating_neighbour;
 use crate::io::Site;
@@ -129,6 +129,13 @@ fn post_without_joining(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     }
     let nick = nick_of(room.view(), &from.to_bare());
     let content = urgent::apply_policy(room, from, Role::Participant, content);
+    let content = match alert::stamp(room, from, content, LogKind::Message) {
+        Ok(content) => content,
+        Err((kind, condition, text)) => {
+            room.outbox.refuse(&stanza.head, kind, condition, text);
+            return true;
+        }
+    };
     let known = message::Precomputed { digest, ..Default::default() };
     let logged = message::log_local_message(room, (&stanza.head, &content), from, &nick, LogKind::Message, known);
     message::publish(room, &logged, &content);

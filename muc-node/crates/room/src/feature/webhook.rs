@@ -125,13 +125,14 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
         return Ok(PostOutcome::PrimaryUnreachable);
     }
     if let Some(notification) = &post.notification {
-        if !alert::accept(room, post, notification, (&author, &nick)) {
+        if !alert::accept(room, post, notification, &author, &nick) {
             return Ok(PostOutcome::AlertsFull);
         }
         return Ok(if room.info.is_replica() { PostOutcome::Forwarded } else { PostOutcome::Stored });
     }
-    let first = if post.urgent { urgent::with_header(&alert::urgent_stamp(room, &author)) } else { Content::empty() };
-    send_text(room, parts, &first, (&author, &nick));
+    let first =
+        if post.urgent { urgent::with_header(&alert::urgent_stamp(room, &author, &post.id)) } else { Content::empty() };
+    send_text(room, parts, &first, &author, &nick);
     let is_stored = !room.info.is_replica() || is_in_history(room, &author, &post.id);
     Ok(if is_stored { PostOutcome::Stored } else { PostOutcome::Forwarded })
 }
@@ -148,9 +149,9 @@ pub(crate) fn log_due_alerts(room: &mut Room) {
         let parts = split(&batch.id, batch.text.as_deref().unwrap_or_default());
         let (shown, hidden) = alert::to_contents(&batch, parts.first().map(|(_, text)| text.len()));
         for (count, content) in hidden.into_iter().enumerate() {
-            send(room, &format!("{}+{count}", batch.id), content, (&author, &nick));
+            send(room, &format!("{}+{count}", batch.id), content, &author, &nick);
         }
-        send_text(room, parts, &if batch.pages { urgent::with_header(&shown) } else { shown }, (&author, &nick));
+        send_text(room, parts, &if batch.pages { urgent::with_header(&shown) } else { shown }, &author, &nick);
     }
 }
 
@@ -173,15 +174,17 @@ fn split<'a>(id: &str, text: &'a str) -> Vec<(String, &'a str)> {
 }
 
 /// Only the first part gets the elements in `first`.
-fn send_text(room: &mut Room, parts: Vec<(String, &str)>, first: &Content, (author, nick): (&Jid, &Nick)) {
-    for (count, (id, text)) in parts.into_iter().enumerate() {
-        let body = Content::from_iter([El::new("body").text(text)]);
+fn send_text(room: &mut Room, parts: Vec<(String, &str)>, first: &Content, author: &Jid, nick: &Nick) {
+    let mut elements = first.clone();
+    for (id, text) in parts {
+        let content = Content::from_iter([El::new("body").text(text)]).concat(&elements);
+        elements = alert::continuation(&content);
         rename_lookalikes(room, nick);
-        send(room, &id, if count == 0 { body.concat(first) } else { body }, (author, nick));
+        send(room, &id, content, author, nick);
     }
 }
 
-fn send(room: &mut Room, id: &str, content: Content, (author, nick): (&Jid, &Nick)) {
+fn send(room: &mut Room, id: &str, content: Content, author: &Jid, nick: &Nick) {
     let head = Head { id: Some(id.into()), ..Head::new(MessageType::Groupchat) };
     if room.info.is_replica() {
         alert::on_forward(room, &content, author, nick);

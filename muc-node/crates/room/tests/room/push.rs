@@ -176,7 +176,7 @@ fn site_without_push_requests_nothing_and_lets_the_room_sleep() {
     let mut room = room_with(config());
     change_site(&mut room, |site| site.has_push = false);
     assert_eq!(pushed(&write(&mut room, ALICE, "@bob", URGENT)), "");
-    assert!(!fixture::is_awake(&room));
+    assert!(!fixture::is_awake(&mut room));
 }
 
 #[test]

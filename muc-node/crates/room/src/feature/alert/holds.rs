@@ -8,8 +8,8 @@ use warren_alerts::Id;
 
 /// A catch-up that never ends must not keep an alert from paging.
 const MAX_HOLD: Duration = Duration::from_mins(10);
-/// Most loads are no restore, so the wait after one is shorter.
-const MAX_HOLD_AFTER_LOAD: Duration = Duration::from_secs(30);
+/// Any load may be a restore. The stored peerings then look up to date until the peers have responded.
+const HOLD_AFTER_LOAD: Duration = Duration::from_secs(30);
 /// A catch-up can end by a timeout, which is no input of its own.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -35,10 +35,7 @@ pub(super) struct Holds {
 impl Holds {
     /// `alerts` need a page, and have had none.
     pub fn after_load(alerts: BTreeSet<Id>, now: Duration) -> Self {
-        Self {
-            holds: BTreeMap::from([(Cause::Load, Hold { alerts, until: now + MAX_HOLD_AFTER_LOAD })]),
-            checked_at: now,
-        }
+        Self { holds: BTreeMap::from([(Cause::Load, Hold { alerts, until: now + HOLD_AFTER_LOAD })]), checked_at: now }
     }
 
     pub fn is_after_load(&self) -> bool {
@@ -53,10 +50,19 @@ impl Holds {
     }
 
     /// Returns the alerts that need wait no longer.
-    pub fn release(&mut self, now: Duration, is_catching_up: impl Fn(Option<&BareJid>) -> bool) -> Vec<Id> {
+    pub fn release(
+        &mut self,
+        now: Duration,
+        has_peers: bool,
+        is_catching_up: impl Fn(Option<&BareJid>) -> bool,
+    ) -> Vec<Id> {
         self.checked_at = now;
         let is_over = |cause: &Cause, hold: &mut Hold| {
-            hold.until <= now || !is_catching_up(if let Cause::CatchUp(peer) = cause { peer.as_ref() } else { None })
+            let may_learn_more = match cause {
+                Cause::Load => has_peers,
+                Cause::CatchUp(peer) => is_catching_up(peer.as_ref()),
+            };
+            hold.until <= now || !may_learn_more
         };
         self.holds.extract_if(.., is_over).flat_map(|(_, hold)| hold.alerts).collect()
     }

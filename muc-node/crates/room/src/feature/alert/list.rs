@@ -34,7 +34,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         return true;
     };
     let reader = person(&room.info, &incoming.from.to_bare()).id;
-    let Listing { counts, rows } = list(room, scope, (offset, max), Some(reader));
+    let Listing { counts, rows } = list(room, scope, offset, max, Some(reader));
     let all: Vec<_> = room.features.alerts.set.webhook_scopes().iter().map(Scope::to_string).collect();
     let mut bytes = 0;
     let rows = rows.iter().map(to_element).take_while(|row| {
@@ -53,10 +53,10 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 }
 
 pub(in crate::feature) fn list_for_administrator(room: &Room, offset: usize) -> Listing {
-    list(room, None, (offset, Listing::MAX_ROWS), None)
+    list(room, None, offset, Listing::MAX_ROWS, None)
 }
 
-fn list(room: &Room, scope: Option<Scope>, (offset, max): (usize, usize), reader: Option<Id>) -> Listing {
+fn list(room: &Room, scope: Option<Scope>, offset: usize, max: usize, reader: Option<Id>) -> Listing {
     let set = &room.features.alerts.set;
     let page = |ids: &mut dyn Iterator<Item = Id>| {
         ids.skip(offset).take(max.min(Listing::MAX_ROWS)).filter_map(|id| row(room, id, reader)).collect()

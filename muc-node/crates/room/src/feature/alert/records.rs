@@ -1,8 +1,10 @@
 //! Stores the alerts as records, in the transaction of the entries that have changed them.
 
+use std::time::Duration;
+
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_alerts::{Fact, Intake, IntakeFact, Key, Schedule, Set, State};
+use warren_alerts::{Alert, Fact, Intake, IntakeFact, Key, Kind, Schedule, Set, State};
 use warren_model::{Now, RecordRow, RoomRows, Row, Seq, UnixMs};
 
 use super::messages::{Messages, Reporting};
@@ -13,6 +15,8 @@ use crate::state::Outbox;
 /// The start of the key of every [`Record`].
 const KEY_PREFIX: &str = "alert";
 const DELIVERED_KEY: &str = "alert-delivered";
+/// How long an urgent message holds retention back. Any participant can send one that nobody acknowledges.
+const MAX_MESSAGE_HOLD: Duration = Duration::from_hours(24);
 
 #[derive(Debug, Serialize, Deserialize)]
 enum Record {
@@ -113,7 +117,9 @@ impl Alerts {
     fn hold_retention(&mut self, outbox: &mut Outbox) {
         let open =
             self.set.open().take_while(|(_, state)| *state < State::Quiet).filter_map(|(id, _)| self.set.get(id));
-        let needed = open.filter(|alert| alert.pages).map(|alert| alert.arrival.position).min();
+        let since = outbox.now().wall.minus(MAX_MESSAGE_HOLD);
+        let is_held = |alert: &&Alert| alert.pages && (alert.details.kind == Kind::Alert || alert.arrival.at > since);
+        let needed = open.filter(is_held).map(|alert| alert.arrival.position).min();
         if std::mem::replace(&mut self.oldest_needed, needed) != needed {
             let key = RecordRow::ALERTS_HELD.into();
             outbox.persist(match needed {

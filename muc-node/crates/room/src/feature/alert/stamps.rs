@@ -22,13 +22,14 @@ use crate::state::DecodedRow;
 type Refusal = (ErrorType, Condition, &'static str);
 
 /// The stamp of a new urgent message.
-pub(in crate::feature) fn urgent_stamp(room: &Room, author: &Jid) -> Content {
-    Content::from_iter([urgent_element(new_id(room, author))])
+pub(in crate::feature) fn urgent_stamp(room: &Room, author: &Jid, post_id: &str) -> Content {
+    Content::from_iter([urgent_element(new_id(room, author, post_id))])
 }
 
-fn new_id(room: &Room, author: &Jid) -> Id {
+/// `distinction` tells apart the simultaneous messages of a replica, whose log does not grow while it forwards them.
+fn new_id(room: &Room, author: &Jid, distinction: &str) -> Id {
     let place = room.info.keys().encode(room.info.epoch(), room.log.head());
-    Id::of(&[&place, author.as_str(), &room.outbox.now().wall.to_string()])
+    Id::of(&[&place, author.as_str(), &room.outbox.now().wall.to_string(), distinction])
 }
 
 /// The scope of the urgent message to which its author refers by `id`.
@@ -61,10 +62,10 @@ pub(super) fn implied(room: &Room, author: &Jid, content: &Content, logged: Opti
     if let Some(corrected) = mention::corrected_id(content) {
         stamps.extend(own_message(room, author, &corrected).map(|scope| urgent_element(scope.id)));
     } else if is_urgent(content)
-        && crate::body::visible(content).is_some()
+        && let Some(text) = crate::body::visible(content)
         && (logged.is_none() || !has_webhook_address(author))
     {
-        let id = logged.map_or_else(|| new_id(room, author), |it| Id::of(&[&room.info.id_of(&it.row)]));
+        let id = logged.map_or_else(|| new_id(room, author, &text), |it| Id::of(&[&room.info.id_of(&it.row)]));
         stamps.push(urgent_element(id));
     }
     if let Some(scope) = reaction_scope(room, content) {
@@ -122,8 +123,8 @@ pub(in crate::feature) fn stamp(
     Ok(elements.into_iter().fold(wire::without_stamps(&content), Content::with))
 }
 
-/// Whether a sanitised message has no text, and only acknowledges alerts that its author has not acknowledged. A user
-/// without voice is paged like any other, and may therefore send it.
+/// Whether a sanitised message has no text, and only acknowledges alerts or takes that back. A user without voice is
+/// paged like any other, and may therefore send it.
 pub(crate) fn needs_no_voice(room: &Room, author: &Jid, content: &Content) -> bool {
     if content.bytes().len() > MAX_ACKNOWLEDGEMENT_BYTES
         || is_transient_message(content)
@@ -131,11 +132,13 @@ pub(crate) fn needs_no_voice(room: &Room, author: &Jid, content: &Content) -> bo
     {
         return false;
     }
-    let person = person(&room.info, &author.to_bare()).id;
-    let awaits = |scope: Option<Scope>| scope.is_some_and(|scope| room.features.alerts.set.awaits(scope, person));
     let payloads = content.iter().filter(|child| !matches!(child.ns, ns::SID | ns::HINTS | ns::CHAT_STATES)).count();
-    let marks: Vec<_> = wire::marks(content).filter(|(kind, ..)| *kind == MarkKind::Acknowledged).collect();
-    let has_reaction = reactions(content) == [true];
-    let mut scopes = marks.iter().map(|(_, scope, _)| *scope).chain([reaction_scope(room, content)]);
-    payloads == marks.len() + usize::from(has_reaction) && scopes.any(awaits)
+    let marks = wire::marks(content).filter(|(kind, ..)| *kind != MarkKind::Closed).count();
+    let emojis = reactions(content);
+    let has_reaction = content.has("reactions", ns::REACTIONS) && matches!(emojis[..], [] | [true]);
+    let set = &room.features.alerts.set;
+    let person = person(&room.info, &author.to_bare()).id;
+    let is_change = |scope| if emojis.is_empty() { set.has_reacted(scope, person) } else { set.awaits(scope, person) };
+    // A peer's mark can arrive before the entries to which it refers, so the set has no say about a mark.
+    payloads == marks + usize::from(has_reaction) && (marks > 0 || reaction_scope(room, content).is_some_and(is_change))
 }

@@ -5,6 +5,7 @@ use std::str::FromStr;
 use jid::{BareJid, Jid};
 use warren_alerts::{Batch, Details, End, Entry, Firing, Id, Kind, Mark, MarkKind, Report, Scope};
 use warren_model::UnixMs;
+use warren_model::people::Lookup;
 use warren_xmpp::form::is_true;
 use warren_xmpp::ns::WARREN_ALERTS as NS;
 use warren_xmpp::{ChildRef, Content, El, ns};
@@ -72,10 +73,18 @@ pub(crate) fn ends_pages(content: &Content) -> bool {
 
 /// The alerts that a reaction to the message acknowledges.
 pub(super) fn scope(content: &Content) -> Option<Scope> {
-    match content.find("urgent", NS) {
-        Some(stamp) => attr::<Id>(&stamp, "id").map(Scope::from),
-        None => attr(&content.find("firing", NS)?, "scope").filter(|_| content.has("body", ns::CLIENT)),
+    if let Some(stamp) = content.find("urgent", NS) {
+        return attr::<Id>(&stamp, "id").map(Scope::from);
     }
+    let element = content.find("firing", NS).or_else(|| content.find("continued", NS))?;
+    if content.has("body", ns::CLIENT) { attr(&element, "scope") } else { None }
+}
+
+/// What the further parts of a long text need, so that a reaction to any part acknowledges the alerts of the `first`.
+pub(in crate::feature) fn continuation(first: &Content) -> Content {
+    // The messages with an urgent message's exact scope are its versions. A wider scope covers the same alert.
+    let widen = |scope: Scope| Scope { until: scope.until.max(UnixMs(1)), ..scope };
+    scope(first).map(|scope| El::ns("continued", NS).attr("scope", widen(scope).to_string())).into_iter().collect()
 }
 
 pub(super) fn urgent_element(id: Id) -> El {
@@ -165,7 +174,9 @@ pub(in crate::feature) fn to_contents(batch: &Batch, text_bytes: Option<usize>) 
 /// The entries that only a webhook may write. Malformed ones are skipped.
 pub(super) fn parse_alerts(
     view: RoomView<'_>,
-    (address, nick, peer): (&Jid, &str, Option<&BareJid>),
+    address: &Jid,
+    nick: &str,
+    peer: Option<&BareJid>,
     content: &Content,
 ) -> Vec<Entry> {
     if !has_webhook_address(address) {
@@ -219,7 +230,7 @@ pub(super) fn parse_logged(
     // An alert names its site anyway.
     let routes = row.ingress.iter().chain(&message.origin);
     let nick = routes.fold(&*row.nick, |nick, room| without_alias(nick, room.domain().as_str()).unwrap_or(nick));
-    let mut entries = parse_alerts(view, (author, nick, logged.author_peer(view.info.jid())), content);
+    let mut entries = parse_alerts(view, author, nick, logged.author_peer(view.info.jid()), content);
     let author = person(view.info, &author.to_bare());
     entries.extend(marks(content).take(MAX_MARKS).filter_map(|(kind, scope, version)| {
         let is_reaction = content.has_ns(ns::REACTIONS);
@@ -236,7 +247,8 @@ pub(super) fn parse_logged(
         let mentions = mention::of(view, row, message);
         let mut named: Vec<_> =
             mention::addressed(content, &mentions).into_iter().map(|user| person(view.info, user)).collect();
-        named.retain(|named| named.id != author.id);
+        // A disabled account can never acknowledge.
+        named.retain(|named| named.id != author.id && view.info.site().people.person(&named.jid) != Lookup::Missing);
         let details = Details {
             version: row.sent_at,
             kind: Kind::Message {

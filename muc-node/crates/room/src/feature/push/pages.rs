@@ -160,6 +160,7 @@ impl Pages {
     fn plan(&self, attempts: &[Paging<'_>], readers: Readers<'_>) -> (Plan, BTreeSet<BareJid>) {
         let view = readers.view;
         let is_new = |at: usize| attempts[at].attempt.due > self.requested;
+        let has_news = attempts.last().is_some_and(|newest| newest.attempt.due > self.requested);
         let mut users = if attempts.is_empty() { BTreeSet::new() } else { readers.among(&Audience::Everyone) };
         let named: BTreeSet<_> =
             attempts.iter().flat_map(|it| &it.alert.details.named).map(|named| &named.jid).collect();
@@ -171,6 +172,10 @@ impl Pages {
         let mut settled: BTreeSet<_> = self.owed.keys().filter(|user| !users.contains(*user)).cloned().collect();
         for user in users {
             let owed = self.owed.get(&user);
+            let is_retry_due = owed.is_some_and(|owed| owed.retry_at <= view.now.mono);
+            if !has_news && !is_retry_due {
+                continue;
+            }
             let after = owed.map_or(self.requested, |owed| owed.after);
             let person = person(view.info, &user);
             let is_outsider = outsiders.contains(&user);
@@ -186,8 +191,7 @@ impl Pages {
             if page.is_none() && owed.is_some() {
                 settled.insert(user.clone());
             }
-            let page = page
-                .filter(|page| page.due > self.requested || owed.is_some_and(|owed| owed.retry_at <= view.now.mono));
+            let page = page.filter(|page| page.due > self.requested || is_retry_due);
             for summons in page.into_iter().chain(ordinary) {
                 let is_personal = summons.call == Call::NamedPage || is_conversation(view.info.jid());
                 let reason = if is_personal { Reason::Personal } else { readers.reason(&Audience::Everyone, &user) };

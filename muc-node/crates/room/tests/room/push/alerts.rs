@@ -51,7 +51,7 @@ fn resolution_applies_whatever_start_it_states() {
         let resolution = resolved(critical_since("db1", start), room.now.wall);
         notify(&mut room, Notification { is_complete: false, ..group("db1", [resolution]) });
         assert_eq!(pages(&room.advance(DAY)), "");
-        assert!(!is_awake(&room));
+        assert!(!is_awake(&mut room));
     }
 }
 
@@ -90,7 +90,7 @@ fn stale_firing_after_a_resolution_pages_only_if_it_stands_for_a_minute() {
             report(&mut room, resolved(critical("db1"), NOW.wall));
         }
         room.restart();
-        assert_eq!(pages(&room.advance(30 * SECOND)), expected);
+        assert_eq!(pages(&room.advance(MINUTE)), expected);
     }
 }
 
@@ -161,7 +161,7 @@ fn only_its_webhook_on_its_site_resolves_or_suppresses_an_alert() {
     try_notify(room, "ci", group("db1", [resolved(critical("db1"), NOW.wall)]));
     sites.act(SHIP, |room| resolve(room, "db1"));
     let room = &mut sites.rooms[HQ];
-    assert_eq!(pages(&room.advance(MINUTE)), "!bob");
+    assert_eq!(pages(&room.advance(2 * MINUTE)), "!bob");
     resolve(room, "db1");
     assert_eq!(pages(&room.advance(4 * MINUTE)), "");
 }
@@ -214,7 +214,7 @@ fn alert_is_forgotten_thirty_days_after_its_last_report() {
     assert_eq!(pages(&room.advance(30 * DAY)), "");
     let alert_records = |keys: Vec<Box<str>>| keys.into_iter().filter(|key| key.starts_with("alert")).count();
     assert!(alert_records(room.record_keys()) <= alert_records(records) + 1, "{:?}", room.record_keys());
-    assert!(!is_awake(&room));
+    assert!(!is_awake(&mut room));
 }
 
 #[test]

@@ -146,8 +146,9 @@ pub fn scope_of(effects: &Effects) -> String {
     message.content.find("firing", NS).unwrap().attr("scope").unwrap().into_owned()
 }
 
-/// Whether a node loads the room after a restart.
-pub fn is_awake(room: &RoomHarness) -> bool {
+/// Whether a node loads the room after a restart. The record may outlast its reason by one input.
+pub fn is_awake(room: &mut RoomHarness) -> bool {
+    room.handle(Input::Tick);
     room.record_keys().contains(&RecordRow::AWAKE.into())
 }
 

@@ -126,7 +126,7 @@ fn acknowledgement_does_not_cover_the_next_occurrence() {
 
 #[test]
 fn reaction_to_any_part_of_a_long_text_acknowledges() {
-    let text = "a line of the report\n".repeat(400);
+    let text = "a line of the report\n".repeat(400) + "last line";
     for notification in [Some(group("g", [critical("db1")])), None] {
         for part in 0..3 {
             let mut room = room_with(config());
@@ -136,6 +136,7 @@ fn reaction_to_any_part_of_a_long_text_acknowledges() {
             let effects = room.command(&RoomCommand::Post(post)).unwrap().1;
             assert_eq!((shown(&effects).len(), pages(&effects).as_str()), (3, ROOM_PAGE));
             let id = room.logged_ids().into_iter().nth_back(part).unwrap();
+            assert!(!pushed(&room.advance(MINUTE)).contains("last line"));
             acknowledge(&mut room, BOB, &id);
             assert_eq!(pages(&room.advance(DAY)), "", "part {part} from the end");
         }
@@ -153,7 +154,7 @@ fn closing_ends_an_alert_whose_end_is_never_reported() {
     assert_eq!(list(&mut room).states(), "");
     let card = card(&mut room, &scope);
     assert!(card.states() == "db1 closed" && card.xml.contains("<closed nick='Bob'"), "{}", card.xml);
-    assert!(!is_awake(&room));
+    assert!(!is_awake(&mut room));
 }
 
 #[test]

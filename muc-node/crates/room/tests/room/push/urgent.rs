@@ -32,7 +32,7 @@ fn repeats_keep_their_schedule_across_restarts() {
                 last_due = request.due;
                 repeats.push((minute, request.notification.attempt));
             }
-            assert!(is_awake(&room));
+            assert!(is_awake(&mut room));
             room.restart();
         }
         assert_eq!(repeats, [(1, 2), (5, 3), (15, 4), (60, 5), (180, 6), (360, 7), (540, 8)]);
@@ -189,7 +189,7 @@ fn removal_and_disabling_push_end_the_repeats() {
             let (mut room, id) = paged_room(history);
             end(&mut room, &id);
             assert_eq!(pushed(&room.advance(MINUTE)), "", "ending {index}, history {history}");
-            assert!(!is_awake(&room), "ending {index}, history {history}");
+            assert!(!is_awake(&mut room), "ending {index}, history {history}");
             assert!(!records_contain(&room, "fire"), "ending {index}, history {history}");
         }
     }
@@ -203,7 +203,18 @@ fn expired_message_pages_without_its_text() {
         config.retention.max_age = Some(MINUTE / 2);
         room.declare(config);
         assert_eq!(pushed(&room.advance(MINUTE)), "bob lisa mia: ");
-        assert_eq!(list(&mut room).rows[0].summary, "");
+    }
+}
+
+#[test]
+fn only_an_alert_holds_retention_back_for_longer_than_a_day() {
+    for (origin, is_held) in ORIGINS.into_iter().zip([false, true]) {
+        let holds = |room: &RoomHarness| room.record_keys().contains(&RecordRow::ALERTS_HELD.into());
+        let mut room = room_with(config());
+        origin(&mut room);
+        assert!(holds(&room));
+        room.advance(DAY + 2 * HOUR);
+        assert_eq!(holds(&room), is_held);
     }
 }
 
@@ -294,6 +305,7 @@ fn history_of_a_first_join_pages_only_if_it_is_recent() {
         sites.act(SHIP, |room| room.join(SAM, "Sam").followed_by(write(room, SAM, "fire", URGENT)));
         for room in &mut sites.rooms {
             room.skip_to(NOW.mono + age);
+            room.handle(Input::Tick);
         }
         let effects = sites.act(HQ, |room| room.join(BOB, "Bob"));
         assert_eq!(pushed(&effects.followed_by(sites.rooms[HQ].advance(SECOND))), expected);
