@@ -137,6 +137,28 @@ impl Pair {
         ntfy.subscribe(topic.with_context(|| format!("the account page has no topic: {page}"))?).await
     }
 
+    /// Creates a webhook of the hub that pages for critical alerts, and returns its path.
+    pub async fn create_webhook(&self) -> Result<String> {
+        let output = self.sites[HUB].ok(&format!("webhook create {ROOM} alerts --urgent-severities critical")).await;
+        let path = output.find("/hooks/").and_then(|start| output[start..].lines().next());
+        Ok(path.with_context(|| format!("the command has printed no URL: {output}"))?.to_owned())
+    }
+
+    pub async fn post_to_webhook(&self, path: &str, body: &serde_json::Value) -> Result<()> {
+        let headers = [("Content-Type", "application/json")];
+        let response = self.sites[HUB].request("POST", path, &headers, body.to_string().as_bytes()).await?;
+        ensure!(response.status == 200, "the webhook has responded with {}: {}", response.status, response.text());
+        Ok(())
+    }
+
+    /// The number of a site's open alerts that webhooks have reported.
+    pub async fn open_alerts(&self, site: usize) -> Result<usize> {
+        let mut client = self.sites[site].login(&account(site, 1)).await?;
+        let alerts = client.open_alerts(&self.sites[site].room(ROOM)).await?;
+        client.close().await?;
+        Ok(alerts.iter().filter(|alert| !alert.name.is_empty()).count())
+    }
+
     /// Joins the first user of each site, and returns once a message has crossed the link in each direction.
     pub async fn connect(&self) -> Result<[User; 2]> {
         let mut users = [self.join(HUB, 0).await?, self.join(SHIP, 0).await?];
