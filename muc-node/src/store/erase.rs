@@ -7,7 +7,9 @@ use anyhow::ensure;
 use jid::BareJid;
 use warren_admin::{Erased, Outcome, Reply, SiteErasure};
 use warren_model::{RoomId, RoomRow, RoomRows, Row, Seq};
-use warren_room::erasure::{Erasure, Report, SiteState, listing_removal, request_rows, stored_site_states};
+use warren_room::erasure::{
+    Erasure, Report, SiteState, erased_alert_rows, listing_removal, request_rows, stored_site_states,
+};
 use warren_room::store_tools::config_to_store;
 use warren_room::stored_config;
 use warren_store::{DESTROYED_DOMAIN, Reader, StoreError};
@@ -110,13 +112,23 @@ pub struct Findings {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UserSite {
     This,
+    /// One of this site's equal sites.
+    Equal,
     Other,
 }
 
 impl UserSite {
     pub fn of(reader: &mut dyn Reader, user: &BareJid) -> Result<Self, StoreError> {
-        let is_home = service(reader)?.is_some_and(|service| service.home_domains.contains(user.domain().as_str()));
-        Ok(if is_home && user.node().is_some() { Self::This } else { Self::Other })
+        let (Some(service), Some(_)) = (service(reader)?, user.node()) else { return Ok(Self::Other) };
+        let domain = user.domain().as_str();
+        let mut equal_sites = service.equal_sites.iter().flat_map(|equal| &equal.sites);
+        Ok(if service.home_domains.contains(domain) {
+            Self::This
+        } else if equal_sites.any(|site| site.domain.split_once('.').is_some_and(|(_, parent)| parent == domain)) {
+            Self::Equal
+        } else {
+            Self::Other
+        })
     }
 }
 
@@ -290,6 +302,7 @@ fn erase_from_room(
         changes.push(Row::AffiliationGone(user.clone()));
     }
     changes.extend(listing_removal(&rows.records, user));
+    changes.extend(erased_alert_rows(&rows, user, config.has_equal_sites() && user_site != UserSite::Other));
     let has_changes = erasure.has_entries() || !changes.is_empty();
     let request =
         if user_site == UserSite::This { request_rows(&rows, &erasure, has_changes, now) } else { Vec::new() };

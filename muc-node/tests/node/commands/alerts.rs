@@ -2,6 +2,7 @@
 
 use anyhow::{Result, ensure};
 use serde_json::{Value, json};
+use warren_testkit::direct::relayed::send_urgent;
 use warren_testkit::poll::retry;
 use warren_testkit::site::Site;
 
@@ -141,6 +142,50 @@ async fn log_shows_hidden_entries_and_marks_which_no_search_finds() -> Result<()
     assert_eq!(site.ok("log ops --search FIRING").await.lines().count(), 1);
     let export = site.ok(&format!("export {}", site.room("ops"))).await;
     assert!(storm.iter().all(|alert| export.contains(alert["fingerprint"].as_str().unwrap())), "{export}");
+    Ok(())
+}
+
+/// The number of the store's alert records that contain `text`.
+fn count_records(site: &Site, text: &str) -> Result<u32> {
+    let query = "SELECT count(*) FROM room_record WHERE key LIKE 'alert%' AND instr(body, CAST(?1 AS BLOB)) > 0";
+    Ok(rusqlite::Connection::open(site.path("rooms.db"))?.query_row(query, [text], |row| row.get(0))?)
+}
+
+#[tokio::test]
+async fn erasure_removes_a_user_from_the_alerts_and_keeps_their_acknowledgement() -> Result<()> {
+    for is_offline in [false, true] {
+        let mut site = start_with_rooms(&["ops"], "").await;
+        let room = site.room("ops");
+        notify(&site, "ops", &[alert("DiskFull", "critical", "firing")]).await?;
+        let mut alice = site.login("alice").await?;
+        alice.join(&room, "Liddell").await?;
+        alice.mark_alert(&room, "acknowledged", list(&site, "ops").await?[0]["id"].as_str().unwrap()).await?;
+        send_urgent(&mut alice, &room, "the fan has stopped").await?;
+        site.wait_for("alerts ops", "Urgent message from Liddell").await;
+        alice.close().await?;
+        assert_eq!((count_records(&site, "alice@")?, count_records(&site, "Liddell")?), (1, 2));
+
+        if is_offline {
+            site.stop().await;
+        }
+        site.ok(&format!("erase alice@{DOMAIN} --yes")).await;
+        assert_eq!((count_records(&site, "alice@")?, count_records(&site, "Liddell")?), (0, 0));
+        site.start().await;
+        let [alert] = &list(&site, "ops").await?[..] else { panic!("only the webhook's alert remains") };
+        assert_eq!((&alert["state"], &alert["acknowledgedBy"]), (&json!("acknowledged"), &json!([""])));
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn restored_backup_has_the_open_alerts() -> Result<()> {
+    let mut site = start_with_rooms(&["ops"], "").await;
+    notify(&site, "ops", &[alert("DiskFull", "critical", "firing")]).await?;
+    let before = list(&site, "ops").await?;
+    site.back_up().await;
+    site.lose_store().await;
+    site.wait_for("alerts", "DiskFull").await;
+    assert_eq!(list(&site, "").await?, before);
     Ok(())
 }
 
