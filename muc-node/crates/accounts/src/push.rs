@@ -144,7 +144,7 @@ impl Accounts {
         let read_by = Instant::now() + READING_DELAY;
         let (occupants, others): (Vec<_>, Vec<_>) =
             recipients.into_iter().partition(|(user, _)| notification.id.is_some() && present.contains(user));
-        let notification = self.prepare(notification).await?;
+        let notification = self.prepare_notification(notification).await?;
         self.push_to(&notification, &others).await?;
         if !occupants.is_empty() {
             sleep_until(read_by).await;
@@ -153,7 +153,7 @@ impl Accounts {
         Ok(())
     }
 
-    async fn prepare(&self, notification: Arc<Notification>) -> Result<Arc<Notification>> {
+    async fn prepare_notification(&self, notification: Arc<Notification>) -> Result<Arc<Notification>> {
         // After a restart, a room can request a page before the accounts have the configuration.
         drop(self.0.settings.clone().wait_for(Option::is_some).await);
         self.tell_author_apart(notification).await
@@ -180,7 +180,7 @@ impl Accounts {
         if recipients.is_empty() {
             return Ok(());
         }
-        let page = self.prepare(page).await?;
+        let page = self.prepare_notification(page).await?;
         for batch in recipients.chunks(BATCH_RECIPIENTS) {
             let _turn = self.0.push.urgent.turn.lock().await;
             let pushes = self.select_pushes(page.clone(), batch.to_vec()).await?;
