@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_model::{Direction, Flavour, Now, PeeringRow, PeeringState, PeeringStatus, UnixMs};
+use warren_model::{Direction, Flavour, Now, PeerTimers, PeeringRow, PeeringState, PeeringStatus, UnixMs};
 
 use super::Peering;
 use crate::has_elapsed;
@@ -81,9 +81,9 @@ impl<S: Default> Peering<S> {
         }
     }
 
-    /// Whether an attempt to connect has failed since the peering was last up.
-    pub fn has_failed_to_connect(&self) -> bool {
-        self.reconnect.has_failed()
+    /// Whether a lost peering is likely to sync soon: no attempt has failed yet, or the peer has just responded.
+    pub fn may_sync_soon(&self, timers: PeerTimers, now: Duration) -> bool {
+        !self.reconnect.has_failed() || !has_elapsed(self.receive.last_at, timers.ack_timeout, now)
     }
 
     /// Whether this room should give up on this peer and try its next configured upstream room. If the peering had been

@@ -44,9 +44,9 @@ impl EndedEntries {
         }
     }
 
-    /// Whether the entry at `seq` fires `alerts`, and all of them are known to have ended or been acknowledged.
+    /// Whether the entry at `seq` fires `alerts`, and all of them have ended, or are acknowledged or forgotten.
     pub(super) fn has_ended(&self, seq: Seq, alerts: &[Id], set: &Set) -> bool {
-        let is_over = |id: &Id| set.state(*id).is_some_and(|state| state != State::Paging);
+        let is_over = |id: &Id| set.state(*id) != Some(State::Paging);
         !alerts.is_empty() && (self.0.contains_key(&seq) || alerts.iter().all(is_over))
     }
 }
@@ -92,11 +92,12 @@ impl Topology<'_> {
 
     /// Whether the peer is sending the entries that this room has missed, or is about to.
     pub(crate) fn awaits_backlog(self, peer: &BareJid, now: Duration) -> bool {
+        let timers = self.policy().peer_timers(peer);
         self.state.peering(peer).is_some_and(|peering| match peering.state() {
-            PeeringState::Down | PeeringState::Joining => !peering.has_failed_to_connect(),
+            PeeringState::Down | PeeringState::Joining => peering.may_sync_soon(timers, now),
             PeeringState::Syncing | PeeringState::Up => {
                 // `<synced/>` can be lost, so silence also ends the catch-up.
-                let silent_at = peering.last_catch_up_at() + self.policy().peer_timers(peer).ack_timeout * 2;
+                let silent_at = peering.last_catch_up_at() + timers.ack_timeout * 2;
                 peering.is_receiving_response() || self.state.outages.awaits_synced(peer) && now < silent_at
             }
             PeeringState::Idle | PeeringState::Leaving | PeeringState::Rejected => false,

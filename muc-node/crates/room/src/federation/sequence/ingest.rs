@@ -11,7 +11,7 @@ use warren_federation::ids::may_be_issued_by;
 use warren_federation::{Fmuc, Refusal, is_plausible_timestamp, origin_time, wire};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
-use warren_model::{FmucKeyRow, LogKind, Row, UnixMs};
+use warren_model::{FmucKeyRow, LogKind, PeeringState, Row, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, Stanza, ns};
 
 use super::inbound::advanced_subject_time;
@@ -115,7 +115,7 @@ impl Sequence<'_> {
             return self.room.repair().audit_message_at(peer, sent_at);
         }
         // The digest covers the stamps, because other software also returns the messages of Warren sites.
-        let content = if self.room.federation.is_warren(peer) { content } else { content.filter(|it| !is_stamp(it)) };
+        let content = if self.may_stamp(peer) { content } else { content.filter(|child| !is_stamp(child)) };
         let file_source = replica::file_source(self.topology(), peer, fmuc, received.stanza_id.as_ref());
         let (author, content) = match self.admit_received(&received, content, sent_at) {
             Ok(admitted) => admitted,
@@ -178,6 +178,11 @@ impl Sequence<'_> {
             return retract::apply_retraction(self.room, &logged, &content);
         }
         message::publish(self.room, &logged, &content);
+    }
+
+    /// An early copy can precede the response that reveals a new peer as a Warren site.
+    fn may_stamp(&self, peer: &BareJid) -> bool {
+        self.room.federation.peering(peer).is_some_and(|it| it.is_warren() || it.state() == PeeringState::Joining)
     }
 
     /// Records that the room acknowledges a peer's message without logging it.

@@ -50,24 +50,20 @@ fn urgent_delay(team: &mut Team) -> Duration {
 fn storm_delays_an_urgent_message_by_at_most_30_seconds_and_travels_about_once() {
     for (rate, status) in [(COMPACT, Status::Paging), (COMPACT, Status::Quiet), (PLAIN, Status::Paging)] {
         let mut team = connect(rate, slow_peer());
-        let idle = urgent_delay(&mut team);
-        team.to_users.clear();
         team.clear_traffic();
         storm(&mut team, status);
         let delay = urgent_delay(&mut team);
         let case = format!("{rate} bit/s, {status:?}");
-        let arrived = |team: &mut Team| team.count_sent(HUB, "<alert ");
-        assert!(arrived(&mut team) < STORM, "{case}: the storm has ended during the measurement");
-        assert!(delay <= idle + 30 * SECOND, "{case}: {delay:?}, and {idle:?} on the idle link");
+        assert!(team.count_sent(HUB, "<alert ") < STORM, "{case}: the storm has ended during the measurement");
+        assert!(delay <= 30 * SECOND, "{case}: {delay:?}");
 
         let expected = team.open(HUB);
         assert!(expected.iter().sum::<usize>() >= STORM);
         team.run_until(90 * MINUTE, |team| team.open(SHIP) == expected);
         team.advance(30 * MINUTE);
-        let copies = arrived(&mut team);
+        let copies = team.count_sent(HUB, "<alert ");
         let bytes = bytes_sent(&team);
-        println!("{case}: {delay:?}, idle {idle:?}, {copies} alerts in {bytes} bytes");
-        assert!(copies <= STORM * 11 / 10 && bytes <= STORM * 500, "{case}: {copies} alerts in {bytes} bytes");
+        assert!(copies <= STORM * 11 / 10 && bytes <= STORM * 400, "{case}: {copies} alerts in {bytes} bytes");
     }
 }
 
@@ -105,7 +101,9 @@ fn new_critical_alert_passes_a_storm_of_critical_ones() {
 #[test]
 fn returning_ship_pages_at_once_for_the_open_alert_and_never_for_the_ended_ones() {
     let mut team = connect(COMPACT, slow_peer());
-    team.disconnect_ship();
+    team.offline.insert(SHIP);
+    team.close_connection(HUB, SHIP);
+    team.advance(MINUTE);
     // The open alert is the first entry of the backlog, where it has nothing to overtake.
     team.report(HUB, "LinkDown", Status::Paging);
     team.report(HUB, "DiskFull", Status::Paging);
@@ -124,13 +122,5 @@ fn returning_ship_pages_at_once_for_the_open_alert_and_never_for_the_ended_ones(
     assert_eq!(team.open(SHIP), [1, 0, 0]);
     for page in team.sites[SHIP].pushes.iter().filter(|request| request.due.is_some()) {
         assert!(page.notification.text.starts_with("LinkDown") && page.notification.count == 1, "{page:?}");
-    }
-}
-
-impl Team {
-    fn disconnect_ship(&mut self) {
-        self.offline.insert(SHIP);
-        self.close_connection(HUB, SHIP);
-        self.advance(MINUTE);
     }
 }

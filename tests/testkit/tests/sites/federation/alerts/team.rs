@@ -170,7 +170,7 @@ impl Team {
 
     /// Sets the reactions to the message with this stanza id.
     pub fn react(&mut self, site: usize, target: &str, emojis: &[&str]) {
-        let emojis = emojis.iter().map(|emoji| ["<reaction>", emoji, "</reaction>"].concat()).collect::<String>();
+        let emojis = emojis.iter().flat_map(|emoji| ["<reaction>", emoji, "</reaction>"]).collect::<String>();
         let id = self.next_id();
         self.send(site, &id, &format!("<reactions xmlns='{}' id='{target}'>{emojis}</reactions>", ns::REACTIONS));
     }

@@ -144,9 +144,12 @@ impl SequenceSender<'_> {
     fn shorten_queued_turn(&mut self, peer: &BareJid, seq: Seq, id: Box<str>) {
         let Some(turn) = self.room.federation.early.candidate(seq).and_then(|candidate| candidate.turn) else { return };
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        if self.room.info.has_slow_link(peer) && peering.send.unacknowledged_entries().any(|(sent, _)| sent == turn) {
+        if turn <= peering.row().tx_acked || peering.send.unacknowledged_entries().any(|(sent, _)| sent == turn) {
+            // A peer that is restored later lacks the copy, and needs it again.
             peering.parts.early.record_named(seq);
-            self.replace_with_turn(peer, id);
+            if self.room.info.has_slow_link(peer) {
+                self.replace_with_turn(peer, id);
+            }
         }
     }
 
