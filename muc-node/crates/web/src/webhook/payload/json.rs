@@ -184,8 +184,8 @@ impl<'de> Visitor<'de> for Count {
     }
 
     fn visit_map<A: MapAccess<'de>>(mut self, mut map: A) -> Result<Self, A::Error> {
-        while let Some((_, Self(count))) = map.next_entry::<Self, Self>()? {
-            self.0 += count;
+        while let Some((Self(key), Self(value))) = map.next_entry()? {
+            self.0 += key.max(value);
         }
         Ok(self)
     }

@@ -324,7 +324,7 @@ fn fields_of_a_message_are_limited_and_other_fields_are_not() {
     assert_lines(&json!({"text": "hi", "other": many}), &["hi"]);
     let nested = json!({"$serde_json::private::RawValue": json!(many).to_string()});
     for body in [json!({"blocks": many}), json!({"blocks": nested}), json!({"text": "x".repeat(2 << 20)})] {
-        assert_eq!(to_text(JSON, body.to_string().as_bytes()), Err(Error::TooComplex));
+        assert_eq!(to_text(JSON, body.to_string().as_bytes()).err(), Some(Error::TooComplex));
     }
     let deep = format!(r#"{{"blocks":{}{}}}"#, "[".repeat(10_000), "]".repeat(10_000));
     assert!(matches!(to_text(JSON, deep.as_bytes()), Err(Error::InvalidJson(_))));
