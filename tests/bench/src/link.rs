@@ -14,6 +14,7 @@ mod previous;
 mod reconnect;
 mod rough;
 mod sites;
+mod storm;
 mod users;
 
 use std::thread::{self, sleep};
@@ -74,6 +75,7 @@ const MEASUREMENTS: &[(&str, Measurement)] = &[
     ("link-hub", overtaking::through_hub),
     ("link-page", page::delays),
     ("link-page", page::bytes),
+    ("link-storm", storm::urgent_message),
     ("link-cut", reconnect::against_backlog),
     ("link-rooms", reconnect::quiet_rooms),
     ("link-audit", audit::daily_bytes),
