@@ -185,6 +185,7 @@ test("a storm is acknowledged at once, and hundreds of hidden entries displace n
   await bob.waitFor(".edge", "no earlier messages");
   await bob.page.goto(link);
   await bob.waitFor("article.linked .counts", "500");
+  await bob.press(".panel .toggle");
   await bob.press(".panel .close", "Close all");
   await bob.submitDialog();
   await ann.waitFor(".inbox", "You are up to date");

@@ -36,7 +36,7 @@ test("a mention stays marked on every device until it has been on the screen", a
   await phone.page.goto(INBOX);
   await waitForMarks(phone, "1 urgent", "1 mention");
   await laptop.page.reload();
-  await laptop.waitFor(".panel .alert[data-state=paging]", "Oscar");
+  await laptop.waitFor(".panel .alert[data-state=paging]", "The brake has failed");
   await waitForMarks(laptop, "1 urgent", "1 mention");
   await laptop.waitFor("title", "(2)");
 

@@ -3,7 +3,7 @@
 // A room notifies the account of each once. The client then stores the message's id in the room's read state, which all
 // devices share, and reads the text from the room's archive.
 import { retractItem } from "../xmpp/account";
-import { readArchive } from "../xmpp/archive";
+import { readEntry } from "../xmpp/archive";
 import { fetchRoomInfo } from "../xmpp/discovery";
 import type { Entry } from "../xmpp/entry";
 import { Failure, ignoreFailure } from "../xmpp/link";
@@ -110,12 +110,9 @@ export class OutsideMentions {
     const { room, id } = mention;
     if (mention.entry) return;
     try {
-      const [{ entries }, info] = await Promise.all([
-        readArchive(link, room, { before: "" }, 1, { FORM_TYPE: [ns.MAM], ids: [id] }),
-        fetchRoomInfo(link, room),
-      ]);
+      const [entry, info] = await Promise.all([readEntry(link, room, id), fetchRoomInfo(link, room)]);
       mention.roomName = info.name || localpart(room);
-      mention.entry = entries.find((entry) => entry.id === id && !entry.removal);
+      mention.entry = entry?.removal ? undefined : entry;
       if (mention.entry?.scope) {
         mention.alerts = new AlertList(this.context, room, mention.entry.scope);
         await mention.alerts.refresh();

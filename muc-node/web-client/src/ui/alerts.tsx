@@ -1,6 +1,6 @@
 // A list of alerts with its buttons, at the top of a room, in the inbox, or as the card of a message.
 import type { ComponentChildren } from "preact";
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useCallback, useEffect, useRef, useState } from "preact/hooks";
 import { href } from "../browser/route";
 import { ACKNOWLEDGEMENT, isAcknowledgement } from "../state/acknowledgements";
 import { type AlertList, FIRST_ROWS } from "../state/alert-list";
@@ -9,11 +9,12 @@ import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { formatAge, formatMoment, formatNames, summaryOf } from "../text/format";
 import { type AlertRow, hasEnded, type Mark } from "../xmpp/alerts";
+import { readEntry } from "../xmpp/archive";
 import type { Entry } from "../xmpp/entry";
 import type { Draft } from "../xmpp/outgoing";
 import { Problem } from "./controls";
 import { FormDialog } from "./dialogs/dialog";
-import { useAction, useShell } from "./hooks";
+import { useAction, useLoaded, useShell } from "./hooks";
 import { Icon } from "./icon";
 import { UnsentItem } from "./unsent";
 
@@ -56,9 +57,10 @@ function Buttons({ list, row, tabIndex }: ButtonsProps) {
     const others = room?.ownReactions(message).filter((emoji) => !isAcknowledgement(emoji)) ?? [];
     run(() => send({ text: "", reaction: { id: message, emojis: isOwn ? others : [...others, ACKNOWLEDGEMENT] } }));
   };
+  const closing = row ? t.closeAlert : t.closeAll;
   const close = () =>
     showDialog(
-      <FormDialog title={row ? t.closeAlert : t.closeAll} action={t.close} danger onSubmit={() => mark("closed")}>
+      <FormDialog title={closing} action={closing} danger onSubmit={() => mark("closed")}>
         <blockquote class="grow">{[label, row?.summary].filter(Boolean).join(": ")}</blockquote>
         <p>{t.closeAlertHint}</p>
       </FormDialog>,
@@ -69,7 +71,7 @@ function Buttons({ list, row, tabIndex }: ButtonsProps) {
   const isPaging = row ? row.state === "paging" : paging > 0;
   const mayAcknowledge = row ? !(row.urgent && row.author === room?.nick) : isOwn || paging + quiet > 0;
   const [acknowledge, withdraw] = row ? [t.acknowledge, t.withdraw] : [t.acknowledgeAll, t.withdrawAll];
-  const emphasis = isPaging && (!row || list.total === 1) ? "acknowledge primary danger" : "acknowledge";
+  const emphasis = isPaging && (!row || list.open === 1) ? "acknowledge primary danger" : "acknowledge";
   return (
     <div class="buttons">
       <Problem error={error} />
@@ -89,7 +91,7 @@ function Buttons({ list, row, tabIndex }: ButtonsProps) {
 
 interface Props {
   list: AlertList;
-  /** The number of rows that appear at first. */
+  /** The most rows that appear at first. */
   first: number;
   /** The rows lead to their messages. */
   linked?: boolean;
@@ -98,13 +100,26 @@ interface Props {
   tabIndex?: number;
 }
 
+/** The room lists the text of an urgent message only while it is recent. */
+function useSummary(list: AlertList, { urgent, message, summary }: AlertRow, entry?: Entry) {
+  const { link, rooms, connected } = useShell().client;
+  const room = rooms.get(list.room);
+  const loaded = urgent ? (entry ?? room?.messageOf(message)) : undefined;
+  const version = room?.inbox.pending.find(({ id }) => id === message)?.version || message;
+  const id = urgent && connected && !summary && !loaded && version;
+  const { value } = useLoaded(
+    useCallback(async () => (id ? readEntry(link, list.room, id) : undefined), [link, list, id]),
+  );
+  const source = loaded ?? value;
+  return source ? summaryOf(source) : summary;
+}
+
 function Row({ list, row, linked, entry, tabIndex }: Omit<Props, "first"> & { row: AlertRow }) {
-  const { directory, rooms } = useShell().client;
+  const { directory } = useShell().client;
   const { state, urgent, start, heard, message, acknowledgedBy, closedBy } = row;
   const isOpen = !hasEnded(row);
   const name = row.name || directory.withSiteName(row.author);
-  const loaded = urgent && (entry ?? rooms.get(list.room)?.messageOf(message));
-  const summary = loaded ? summaryOf(loaded) : row.summary;
+  const summary = useSummary(list, row, entry);
   const Name = linked ? "a" : "b";
   return (
     <li class="alert" data-state={state}>
@@ -116,7 +131,7 @@ function Row({ list, row, linked, entry, tabIndex }: Omit<Props, "first"> & { ro
         {isOpen && row.namesUser && <span class="badge mentions">{t.forYou}</span>}
       </span>
       {summary && (
-        <p class="preview" dir="auto" title={summary}>
+        <p class={urgent ? "preview" : undefined} dir="auto">
           {summary}
         </p>
       )}
@@ -131,14 +146,17 @@ function Row({ list, row, linked, entry, tabIndex }: Omit<Props, "first"> & { ro
         {acknowledgedBy.length > 0 && <span class="by">{t.acknowledgedBy(formatNames(acknowledgedBy))}</span>}
         {closedBy && <span class="by">{t.closedBy(formatNames([closedBy]))}</span>}
       </small>
-      {isOpen && <Buttons list={list} row={row} tabIndex={tabIndex} />}
+      {/* A card's buttons are for its whole group, because the room's list has those of each alert. */}
+      {isOpen && (linked || list.open === 1) && <Buttons list={list} row={row} tabIndex={tabIndex} />}
     </li>
   );
 }
 
 function Rows({ first, ...props }: Props) {
   const { list, tabIndex } = props;
-  const [limit, setLimit] = useState(first);
+  const [chosen, setLimit] = useState<number>();
+  // Ended alerts stay folded.
+  const limit = chosen ?? (Math.min(first, list.open) || 1);
   useEffect(() => list.show(limit), [list, limit]);
   const rows = list.listing.rows.slice(0, limit);
   return (
@@ -232,7 +250,7 @@ export function AlertPanel({ room }: { room: Room }) {
           <b>{t.openAlerts}</b>
           <Counts list={list} />
         </button>
-        {list.open > 1 && <Buttons list={list} />}
+        {isExpanded && list.open > 1 && <Buttons list={list} />}
       </div>
       {/* The transcript shows them too, but at its end. */}
       {!room.history.following && room.outbox.marks.map((item) => <UnsentItem key={item.id} room={room} item={item} />)}

@@ -35,6 +35,11 @@ export async function readArchive(link: Link, room: string, cursor: Cursor, max:
   return { entries, complete: isTrue(attr(fin, "complete")), first: bound("first"), last: bound("last") };
 }
 
+export async function readEntry(link: Link, room: string, id: string) {
+  const { entries } = await readArchive(link, room, { before: "" }, 1, { FORM_TYPE: [ns.MAM], ids: [id] });
+  return entries.find((entry) => entry.id === id);
+}
+
 export const reactionsTo = (ids: string[]): Values => ({ FORM_TYPE: [ns.MAM], [`{${ns.NOTICE}}reactions-to`]: ids });
 
 export interface Criteria {

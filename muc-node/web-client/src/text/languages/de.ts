@@ -414,7 +414,7 @@ export default {
   acknowledgeAll: "Alle bestätigen",
   withdraw: "Zurücknehmen",
   withdrawAll: "Alle zurücknehmen",
-  closeAlert: "Diesen Alarm schließen?",
+  closeAlert: "Alarm schließen",
   closeAll: "Alle schließen",
   closeAlertHint:
     "Das Schließen beendet die Alarmierung für alle und lässt sich nicht rückgängig machen. Schließen Sie einen Alarm, dessen Ende nicht gemeldet wird, etwa weil er stummgeschaltet ist.",

@@ -396,7 +396,7 @@ const texts = {
   acknowledgeAll: "Acknowledge all",
   withdraw: "Withdraw",
   withdrawAll: "Withdraw all",
-  closeAlert: "Close this alert?",
+  closeAlert: "Close the alert",
   closeAll: "Close all",
   closeAlertHint:
     "Closing ends the pages for everybody, and cannot be undone. Close an alert whose end will not be reported, for example because it is silenced.",

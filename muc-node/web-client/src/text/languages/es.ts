@@ -406,7 +406,7 @@ export default {
   acknowledgeAll: "Confirmar todas",
   withdraw: "Retirar",
   withdrawAll: "Retirar todas",
-  closeAlert: "¿Cerrar esta alerta?",
+  closeAlert: "Cerrar la alerta",
   closeAll: "Cerrar todas",
   closeAlertHint:
     "Al cerrar, nadie recibe más avisos, y no se puede deshacer. Cierra una alerta cuyo fin no se vaya a notificar, por ejemplo porque está silenciada.",

@@ -412,7 +412,7 @@ export default {
   acknowledgeAll: "Tout acquitter",
   withdraw: "Retirer",
   withdrawAll: "Tout retirer",
-  closeAlert: "Fermer cette alerte\u00A0?",
+  closeAlert: "Fermer l’alerte",
   closeAll: "Tout fermer",
   closeAlertHint:
     "La fermeture arrête les notifications pour tout le monde, et ne peut pas être annulée. Fermez une alerte dont la fin ne sera pas signalée, par exemple parce qu’elle est mise en sourdine.",
