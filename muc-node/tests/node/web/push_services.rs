@@ -36,7 +36,9 @@ metadata: {{name: bridge}}
 spec:
   serviceRef: {{name: chat}}
   affiliations: {{entries: [{{jid: ann@example.test, affiliation: Member}}]}}
-  webhooks: [{{name: siren, tokenSecretRef: {{name: secrets, key: token}}, urgent: true}}]
+  webhooks:
+  - {{name: siren, tokenSecretRef: {{name: secrets, key: token}}, urgent: true}}
+  - {{name: alerts, tokenSecretRef: {{name: secrets, key: token}}, urgentSeverities: [critical]}}
 ---
 {}",
             json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "push"}, "stringData": {"value": secret}})
@@ -151,7 +153,8 @@ async fn retry_is_dropped_if_the_account_was_disabled_meanwhile() {
     let service = PushService::start().await;
     service.respond(Response::Status(503));
     let push = PushSite::with_browser(&service, "").await;
-    push.occupant("bob").await.send_groupchat(BRIDGE, "@ann lunch?").await.unwrap();
+    let mut bob = push.occupant("bob").await;
+    bob.send_groupchat(BRIDGE, "@ann lunch?").await.unwrap();
     service.next().await;
     push.site.ok("account disable ann").await;
     push.await_count("web_push", "obsolete", 1).await;

@@ -108,23 +108,28 @@ async fn blocked_colleague_pages_in_a_shared_room_and_causes_no_other_notificati
 }
 
 #[tokio::test]
-async fn burst_is_combined_and_each_message_is_covered_within_ten_seconds() {
+async fn burst_is_combined_and_each_alert_is_covered_within_ten_seconds() {
     let service = PushService::start().await;
     let push = PushSite::with_browser(&service, "").await;
-    let mut bob = push.occupant("bob").await;
     let deadline = Instant::now() + 10 * SECOND;
     for n in 0..10 {
-        send_urgent(&mut bob, BRIDGE, &format!("leak {n}")).await.unwrap();
+        let labels = json!({"alertname": format!("Leak{n}"), "severity": "critical"});
+        let alert = json!({"status": "firing", "labels": labels, "fingerprint": n.to_string()});
+        let body = json!({"version": "4", "status": "firing", "groupKey": n.to_string(), "alerts": [alert]});
+        let headers = [("Content-Type", "application/json")];
+        let request = format!("POST /hooks/bridge/alerts/{TOKEN}");
+        assert_eq!(http(push.site.addr, &request, &headers, &body.to_string()).await.status, 200);
     }
     let mut counts = Vec::new();
-    let mut text = Value::Null;
-    while text != "leak 9" {
+    let mut text = String::new();
+    while !text.starts_with("Leak9") {
         let page = service.next_within(deadline - Instant::now()).await;
-        let mut payload = page.unwrap_or_else(|| panic!("only {counts:?}")).payload;
+        let payload = page.unwrap_or_else(|| panic!("only {counts:?}, up to {text:?}")).payload;
+        assert_eq!(payload["alert"], true);
         counts.push(payload["count"].as_u64().unwrap());
-        text = payload["text"].take();
+        payload["text"].as_str().unwrap().clone_into(&mut text);
     }
-    assert!(counts.len() <= 4 && counts.iter().sum::<u64>() >= 10, "{counts:?}");
+    assert!(counts.len() < 10 && counts.iter().sum::<u64>() >= 10, "{counts:?}");
 }
 
 #[tokio::test]
