@@ -244,7 +244,7 @@ async fn outsider_gets_no_room_and_no_account_from_the_reserve() -> Result<()> {
 #[tokio::test]
 async fn notification_is_refused_only_if_its_alerts_would_take_the_reserve() -> Result<()> {
     let server = Acceptor::bind(SECRET).await?;
-    let (site, _link) = filled_site(&server, 91).await?;
+    let (site, _link) = filled_site(&server, 86).await?;
     let notification = |count: usize| {
         let alerts: Vec<_> = (0..count).map(|n| serde_json::json!({"labels": {"n": n}})).collect();
         serde_json::json!({"alerts": alerts}).to_string()
