@@ -128,9 +128,10 @@ impl<'a, 's> Comparison<'a, 's> {
             Some(end) => earliest.map_or(end, |earliest| end.max(earliest)),
             None => earliest.max(firing.map(|(start, _)| just_after(start))).unwrap_or_default(),
         };
+        let is_same_occurrence = series.and_then(|series| series.alert()) == self.shared_id(report);
         match (series.map(|series| series.state), firing) {
             // A late copy of an earlier resolution.
-            (_, Some((start, _))) if at <= start => {}
+            (_, Some((start, _))) if at <= start && !is_same_occurrence => {}
             (Some(SeriesState::Ended { at: known }), _) if at <= known => {}
             (Some(SeriesState::Ended { .. }), _) => self.end(key, at, false),
             // After a rebuild, only the other sites may know the alert.
@@ -165,7 +166,7 @@ impl<'a, 's> Comparison<'a, 's> {
             let is_same = report
                 .start
                 .map_or_else(|| report.summary == alert.details.summary, |start| start <= alert.details.start);
-            is_same && self.set.state(*id).is_some_and(State::is_open)
+            (is_same || Some(*id) == self.shared_id(report)) && self.set.state(*id).is_some_and(State::is_open)
         });
         let id = match (open, series) {
             (Some((id, alert)), Some(series)) if alert.pages || !pages => {
