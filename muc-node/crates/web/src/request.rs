@@ -1,10 +1,12 @@
 //! Reads request bodies and forms, within limits of size and time.
 
+use std::future::ready;
 use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{FromRequest, Request};
 use axum::http::StatusCode;
+use futures::TryStreamExt;
 use http_body_util::{BodyExt, LengthLimitError, Limited};
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
@@ -21,8 +23,14 @@ pub(super) async fn read_body(body: Body, max_bytes: usize) -> Result<Bytes, Ref
     if body.size_hint().lower() > max_bytes as u64 {
         return Err(too_large());
     }
-    match timeout(BODY_TIMEOUT, Limited::new(body, max_bytes).collect()).await {
-        Ok(Ok(body)) => Ok(body.to_bytes()),
+    // `collect` would hold the body twice.
+    let buffer = Vec::with_capacity(usize::try_from(body.size_hint().lower()).unwrap_or_default());
+    let read = Limited::new(body, max_bytes).into_data_stream().try_fold(buffer, |mut buffer, chunk| {
+        buffer.extend_from_slice(&chunk);
+        ready(Ok(buffer))
+    });
+    match timeout(BODY_TIMEOUT, read).await {
+        Ok(Ok(body)) => Ok(body.into()),
         Ok(Err(error)) if error.is::<LengthLimitError>() => Err(too_large()),
         Ok(Err(error)) => Err(Refusal::new(StatusCode::BAD_REQUEST, format!("cannot read the body: {error}"))),
         Err(_) => Err(Refusal::new(

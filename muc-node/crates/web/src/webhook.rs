@@ -187,16 +187,19 @@ async fn read_message<'a>(
 ) -> Result<(Message, Buffer<'a>), Refusal> {
     let max_bytes = site.clients().limits.webhook_body_bytes;
     let length = body.size_hint().exact().and_then(|length| u32::try_from(length).ok());
-    let buffer = site.services().webhooks.wait_for_buffer(length.unwrap_or(max_bytes).min(max_bytes)).await?;
+    let mut buffer = site.services().webhooks.wait_for_buffer(length.unwrap_or(max_bytes).min(max_bytes)).await?;
     let body = read_body(body, max_bytes as usize).await.map_err(|mut refusal| {
         if refusal.status == StatusCode::PAYLOAD_TOO_LARGE {
             refusal.message.push_str(": send less, or raise spec.clients.limits.webhookBodyBytes");
         }
         refusal
     })?;
-    let content_type = headers::text(request, CONTENT_TYPE);
-    let parse = || payload::to_message(content_type, &body, urgent_posts);
-    let message = site.services().webhooks.parse(body.len(), parse).await.map_err(|error| {
+    let bytes = body.len();
+    buffer.shrink_to(bytes);
+    let content_type = headers::text(request, CONTENT_TYPE).to_owned();
+    let urgent_posts = urgent_posts.cloned();
+    let parse = move || payload::to_message(&content_type, &body, urgent_posts.as_ref());
+    let message = site.services().webhooks.parse(bytes, parse).await?.map_err(|error| {
         let is_too_large = matches!(error, payload::Error::TooLong(_) | payload::Error::TooComplex);
         Refusal::new(
             if is_too_large { StatusCode::PAYLOAD_TOO_LARGE } else { StatusCode::BAD_REQUEST },

@@ -3,14 +3,14 @@
 //! Only a post's body shows whether it pages, so all large bodies share the memory for reading. After that, each kind of
 //! post waits in its own lane, and a flood of one kind neither delays nor displaces another.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context;
 use axum::http::StatusCode;
 use jid::BareJid;
 use tokio::sync::{Semaphore, SemaphorePermit};
-use tokio::task::block_in_place;
+use tokio::task::spawn_blocking;
 use warren_model::gcra::{Keyed, Rate};
 use warren_node::admin::Report;
 
@@ -32,7 +32,7 @@ const BYTES_PER_SLOT: usize = 64 << 10;
 pub(crate) struct Limits {
     rates: Mutex<Keyed<(BareJid, String)>>,
     buffered_bytes: Semaphore,
-    large_parse: tokio::sync::Mutex<()>,
+    large_parse: Arc<tokio::sync::Mutex<()>>,
     paging_slots: Semaphore,
     warnings: Lane,
     plain: Lane,
@@ -47,6 +47,13 @@ struct Lane {
 /// The memory for a body.
 pub(super) struct Buffer<'a>(SemaphorePermit<'a>);
 
+impl Buffer<'_> {
+    /// Releases the memory that a body of unknown length has not needed.
+    pub(super) fn shrink_to(&mut self, bytes: usize) {
+        drop(self.0.split(self.0.num_permits().saturating_sub(bytes)));
+    }
+}
+
 /// The right to pass a post to its room.
 pub(super) struct Turn<'a> {
     _memory: SemaphorePermit<'a>,
@@ -60,7 +67,7 @@ impl Default for Limits {
         Self {
             rates: Mutex::default(),
             buffered_bytes: Semaphore::new(MAX_BUFFERED_BYTES),
-            large_parse: tokio::sync::Mutex::default(),
+            large_parse: Arc::default(),
             paging_slots: slots(),
             warnings: lane(),
             plain: lane(),
@@ -87,12 +94,18 @@ impl Limits {
     }
 
     /// Parses one large body at a time, because that takes several times its size. The listener's threads stay free.
-    pub(super) async fn parse<T>(&self, bytes: usize, parse: impl FnOnce() -> T) -> T {
+    pub(super) async fn parse<T: Send + 'static>(
+        &self,
+        bytes: usize,
+        parse: impl FnOnce() -> T + Send + 'static,
+    ) -> anyhow::Result<T> {
         if bytes <= MAX_SMALL_BODY_BYTES as usize {
-            return parse();
+            return Ok(parse());
         }
-        let _guard = self.large_parse.lock().await;
-        block_in_place(parse)
+        // The guard returns with the result, so that the next body finds the same thread idle and reuses its memory.
+        let guard = self.large_parse.clone().lock_owned().await;
+        let (result, _guard) = spawn_blocking(|| (parse(), guard)).await.context("cannot parse a webhook's body")?;
+        Ok(result)
     }
 
     /// A post that pages is never refused, and keeps its buffer to bound the memory. Any other releases it, so that
@@ -169,6 +182,14 @@ mod tests {
         for status in ["firing", "resolved"] {
             assert!(turn(&limits, &alert(status, "critical"), 16 << 20).is_some());
         }
+    }
+
+    #[test]
+    fn short_body_of_unknown_length_releases_its_memory() {
+        let limits = Limits::default();
+        let mut buffer = limits.wait_for_buffer(16 << 20).now_or_never().unwrap().unwrap();
+        buffer.shrink_to(100);
+        assert!(limits.wait_for_buffer(15 << 20).now_or_never().is_some());
     }
 
     #[test]
