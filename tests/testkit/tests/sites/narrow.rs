@@ -3,6 +3,7 @@
 //! printed, and belongs in `regressions` once it passes.
 //!
 //! `SEED=7` runs that seed, and traces the shrunk plan if it fails. `SEEDS=800` runs 800 seeds, starting at `SEED` or 0.
+//! `SHRINK=0` prints the failures without shrinking their plans.
 
 mod alerts;
 mod deliberate;
@@ -21,7 +22,7 @@ use plan::Plan;
 use warren_room::FaultInjection;
 
 /// Shrinking takes a hundred runs, and the first few failures of a kind usually show every cause.
-const MAX_SHRUNK_FAILURES: usize = 4;
+const MAX_SHRUNK_FAILURES: u64 = 4;
 
 fn run(plan: &Plan, is_traced: bool) -> Result<Vec<Excuse>, Failure> {
     run_with_faults(plan, FaultInjection::default(), is_traced)
@@ -63,9 +64,10 @@ fn run_seeds(draw: fn(u64) -> Plan) {
         let plan = draw(seed);
         match run(&plan, false) {
             Ok(used) => used.into_iter().for_each(|excuse| *excuses.entry(excuse).or_default() += 1),
-            Err(Failure { kind, .. }) => {
+            Err(failure @ Failure { kind, .. }) => {
+                println!("seed {seed}, {:?}: {failure:?}", plan.shape);
                 failures.entry(kind).or_default().push(seed);
-                if failures[kind].len() <= MAX_SHRUNK_FAILURES {
+                if failures[kind].len() as u64 <= env_number("SHRINK").unwrap_or(MAX_SHRUNK_FAILURES) {
                     let short = plan.shrink(|plan| run(plan, false).is_err_and(|it| it.kind == kind));
                     println!("seed {seed}: {:?}\n{short:?}", run(&short, count == 1));
                 }

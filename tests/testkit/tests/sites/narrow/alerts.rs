@@ -212,6 +212,7 @@ impl Fleet {
             self.alerts.withdrawals.extend(withdrawal.map(|it| (site, (row.id.clone(), it))));
             (row.id.clone(), children)
         };
+        self.join_as(site, &on_call(site), &format!("duty{site}"));
         self.alerts.responses += 1;
         let attributes = format!("type='groupchat' id='k{}-{}'", self.alerts.responses, self.alerts.posts.len());
         self.send_as(site, &on_call(site), "message", &attributes, &children);
@@ -229,9 +230,9 @@ impl Fleet {
 
     /// Asks for the open alerts as a client does, and compares them with the model. `None` if the site lacks the room.
     fn list(&mut self, site: usize) -> Option<List> {
-        self.join_as(site, &on_call(site), &format!("duty{site}"));
+        let reader = if self.shape.has_people(site) { on_call(site) } else { user(site, 0) };
         let request = format!("<alerts xmlns='{NS}' max='200'/>");
-        let responses = self.send_as(site, &on_call(site), "iq", "type='get' id='alerts'", &request);
+        let responses = self.send_as(site, &reader, "iq", "type='get' id='alerts'", &request);
         let result = responses.iter().filter(|it| it.head.type_ == IqType::Result);
         let alerts = result.into_iter().find_map(|it| it.content.find("alerts", NS))?;
         let children = alerts.children();

@@ -33,6 +33,11 @@ impl Shape {
         matches!(self, Self::Equal(_))
     }
 
+    /// A standby admits only its administrators, and pages nobody.
+    pub fn has_people(self, site: usize) -> bool {
+        self != Self::Standby || site != 1
+    }
+
     pub fn are_peers(self, a: usize, b: usize) -> bool {
         a != b && (self.is_equal() || a.min(b) < if self == Self::Star { 1 } else { 2 })
     }
@@ -328,6 +333,7 @@ fn draw_alert_steps(shape: Shape, rng: &mut Rng, steps: &mut Vec<Step>) {
         _ => None,
     });
     match rng.below(60) {
+        38..=54 if !shape.has_people(site) => {}
         0..=13 => steps.push(Step::Notify(sender, Change::Fire, rng.index(STORM))),
         14 => steps.push(Step::Notify(sender, Change::Fire, STORM)),
         15 | 16 => {

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use warren_model::LogRow;
 use warren_model::notification::PushRequest;
+use warren_model::{LogRow, Seq};
+use warren_store::Reader;
 
 use super::model::{self, Alert, Posted, State, Statement, is_critical, label};
-use crate::federation::world::room;
+use crate::federation::world::domain;
 use crate::narrow::deliberate::accounts_of;
 use crate::narrow::fleet::Fleet;
 use crate::narrow::oracle::{Failure, fail};
@@ -190,7 +191,8 @@ impl Fleet {
         let now = self.network.now;
         let memory = &self.network.sites[site];
         let watch = &mut self.alerts.watches[site];
-        if !memory.is_up() || memory.push_retry_after.is_some() || self.equal.undeclared.contains(&site) {
+        let has_people = self.shape.has_people(site) && !self.equal.undeclared.contains(&site);
+        if !has_people || !memory.is_up() || memory.push_retry_after.is_some() {
             watch.able_since = now;
         }
         watch.check_deadlines(site, now, !self.wrong_clocks.contains(&site))?;
@@ -204,8 +206,15 @@ impl Fleet {
                 println!("{now:?} page on {site}: {}, count {}, attempt {}", page.text, page.count, page.attempt);
             }
         }
-        let has_room = self.network.room_rows(site, &room(site)).is_some();
-        let rows = if has_room { self.network.room_log(site, &room(site)) } else { Vec::new() };
+        let store = self.network.sites[site].store();
+        let stored = store.rooms(&domain(site), None, 1).unwrap().pop();
+        let mut rows: Vec<LogRow> = Vec::new();
+        while let Some(room) = &stored
+            && let page = store.page(room.id, rows.last().map_or(Seq(0), |row| row.seq), 1000).unwrap()
+            && !page.is_empty()
+        {
+            rows.extend(page);
+        }
         watch.update(site, now, (rows, &pages), &self.alerts.posts)
     }
 }
