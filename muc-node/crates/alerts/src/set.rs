@@ -120,7 +120,8 @@ impl Set {
         alert.pages |= pages;
         alert.arrival =
             Arrival { at: alert.arrival.at.max(arrival.at), position: alert.arrival.position.min(arrival.position) };
-        alert.origins.insert(series, Origin { source, key, domain: details.author.jid.domain().to_string() });
+        let origin = Origin { source, key, domain: details.author.jid.domain().to_string() };
+        alert.origins.insert(series, Box::new(origin));
         let webhook = (details.kind == Kind::Alert).then_some(source);
         let joined = group.into_iter().chain(webhook).map(|scope| (scope, details.version));
         for (scope, version) in joined.chain(message.map(|scope| (scope, UnixMs(0)))) {
@@ -226,7 +227,7 @@ impl Set {
     /// The sites on which the alert is still firing.
     pub fn firing_origins<'a>(&'a self, id: Id, alert: &'a Alert) -> impl Iterator<Item = &'a Origin> {
         let is_firing = move |series: &Id| self.series.get(series).and_then(Series::alert) == Some(id);
-        alert.origins.iter().filter(move |(series, _)| is_firing(series)).map(|(_, origin)| origin)
+        alert.origins.iter().filter(move |(series, _)| is_firing(series)).map(|(_, origin)| &**origin)
     }
 
     /// An open or recently ended alert.

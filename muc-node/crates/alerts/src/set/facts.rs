@@ -24,8 +24,8 @@ pub struct Alert {
     pub details: Details,
     /// Whether any entry has called it critical.
     pub pages: bool,
-    /// Who has fired it, by the id of the series.
-    pub origins: BTreeMap<Id, Origin>,
+    /// Who has fired it, by the id of the series. A map allocates space for eleven values, so they are boxed.
+    pub origins: BTreeMap<Id, Box<Origin>>,
     /// The version at which it has joined each scope.
     pub scopes: BTreeMap<Id, UnixMs>,
     /// The time of its last entry, and the position of its first.

@@ -148,6 +148,8 @@ pub(crate) fn log_due_alerts(room: &mut Room) {
         let nick = Nick::from(&*batch.source.nick);
         let parts = split(&batch.id, batch.text.as_deref().unwrap_or_default());
         let (shown, hidden) = alert::to_contents(&batch, parts.first().map(|(_, text)| text.len()));
+        // Folding the messages builds these entries again.
+        drop(batch.entries);
         for (count, content) in hidden.into_iter().enumerate() {
             send(room, &format!("{}+{count}", batch.id), content, &author, &nick);
         }

@@ -148,27 +148,30 @@ impl Part {
 
 /// Divides a batch into the elements that go with its text, which has `text_bytes`, and hidden messages.
 pub(in crate::feature) fn to_contents(batch: &Batch, text_bytes: Option<usize>) -> (Content, Vec<Content>) {
-    let mut parts = vec![Part { bytes: text_bytes.unwrap_or_default(), ..Part::default() }];
+    let mut contents = Vec::new();
+    let mut finish = |part: Part| {
+        let is_shown = contents.is_empty() && text_bytes.is_some();
+        contents.push(part.into_content(if is_shown { batch.scope } else { None }));
+    };
+    let mut part = Part { bytes: text_bytes.unwrap_or_default(), ..Part::default() };
     for entry in &batch.entries {
         let element = to_element(entry);
         let bytes = element.to_bytes().len();
         let class = (entry.is_critical(), if let Entry::Fired(firing) = entry { firing.message } else { None });
-        let fits = |part: &Part| part.class.is_none_or(|it| it == class && part.bytes + bytes <= MAX_ENTRY_BYTES);
-        if !parts.last().is_some_and(fits) {
-            parts.push(Part::default());
+        if part.class.is_some_and(|it| it != class || part.bytes + bytes > MAX_ENTRY_BYTES) {
+            finish(std::mem::take(&mut part));
         }
-        if let Some(part) = parts.last_mut() {
-            part.class = Some(class);
-            part.bytes += bytes;
-            match entry {
-                Entry::Fired(_) => part.firing.push(element),
-                Entry::Ended(_) => part.resolved.push(element),
-                Entry::Marked(_) => part.marks.push(element),
-            }
+        part.class = Some(class);
+        part.bytes += bytes;
+        match entry {
+            Entry::Fired(_) => part.firing.push(element),
+            Entry::Ended(_) => part.resolved.push(element),
+            Entry::Marked(_) => part.marks.push(element),
         }
     }
-    let shown = text_bytes.map(|_| parts.remove(0).into_content(batch.scope));
-    (shown.unwrap_or_default(), parts.into_iter().map(|part| part.into_content(None)).collect())
+    finish(part);
+    let shown = if text_bytes.is_some() { contents.remove(0) } else { Content::default() };
+    (shown, contents)
 }
 
 /// The entries that only a webhook may write. Malformed ones are skipped.
