@@ -283,7 +283,8 @@ pub struct ClientLimitsSpec {
     /// The maximum size of the body of a webhook request. 1024 to 16777216. Default 4194304 (4Mi).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub webhook_body_bytes: Option<Size<1024, 16_777_216>>,
-    /// The rate limit for one webhook on one node. 1 to 1000000. Default 60.
+    /// The rate limit for one webhook on one node. Notifications of Alertmanager and Grafana are exempt. 1 to 1000000.
+    /// Default 60.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub webhook_posts_per_minute: Option<Count<1, 1_000_000>>,
 }
@@ -328,11 +329,12 @@ pub struct WebhookSpec {
     /// spec.clients.publicUrl in the MucService. Default false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub generate_secret: Option<bool>,
-    /// Whether every post is urgent, and so passes the backlog between sites. Default false.
+    /// Whether every post is urgent and every alert is critical, so that it pages people and passes the backlog between
+    /// sites. Default false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub urgent: Option<bool>,
-    /// An Alertmanager notification is urgent if the severity label of a firing alert has one of these values, such as
-    /// critical. Cannot be combined with urgent. At most 16 entries. Default: none.
+    /// An alert of Alertmanager or Grafana is critical if its severity label has one of these values, such as critical.
+    /// Cannot be combined with urgent. At most 16 entries. Default: none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
     #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
