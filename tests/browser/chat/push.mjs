@@ -144,6 +144,14 @@ test(
     await worker.deliver(repeat);
     await worker.expectShown();
 
+    // Further alerts of one message sound again, and their notification ends with the last acknowledgement.
+    await greta.press(".sidebar [href='#page=inbox']");
+    await greta.waitFor(".inbox .acknowledge");
+    assert.equal(await worker.deliver(JSON.stringify({ ...JSON.parse(urgent), alert: true, count: 3 })), true);
+    await worker.expectShown("Dringend · Oscar in Team: Fire (und 2 weitere)");
+    await greta.press(".inbox .acknowledge");
+    await worker.expectShown();
+
     await worker.deliver('{"expired":true}');
     await worker.expectShown(
       "Warren: Ihre Anmeldung ist abgelaufen. Melden Sie sich erneut an, um weiter Benachrichtigungen zu erhalten.",
