@@ -683,15 +683,15 @@ spec:
                       - name
                       type: object
                     urgent:
-                      description: >-
-                        Whether every post is urgent, and so passes the backlog between sites. Default
-                        false.
+                      description: |-
+                        Whether every post is urgent and every alert is critical, so that it pages people and passes the backlog between
+                        sites. Default false.
                       nullable: true
                       type: boolean
                     urgentSeverities:
                       description: |-
-                        An Alertmanager notification is urgent if the severity label of a firing alert has one of these values, such as
-                        critical. Cannot be combined with urgent. At most 16 entries. Default: none.
+                        An alert of Alertmanager or Grafana is critical if its severity label has one of these values, such as critical.
+                        Cannot be combined with urgent. At most 16 entries. Default: none.
                       items:
                         maxLength: 63
                         minLength: 1

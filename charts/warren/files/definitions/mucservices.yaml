@@ -514,7 +514,9 @@ spec:
                         - message: "out of bounds: write a size from 1Ki to 16Mi"
                           rule: "[(type(self) == int ? double(self) : quantity(self).asApproximateFloat())].all(n, n + 1.0 > 1024.0 && n <= 16777216.5)"
                       webhookPostsPerMinute:
-                        description: The rate limit for one webhook on one node. 1 to 1000000. Default 60.
+                        description: |-
+                          The rate limit for one webhook on one node. Notifications of Alertmanager and Grafana are exempt. 1 to 1000000.
+                          Default 60.
                         format: int32
                         maximum: 1000000.0
                         minimum: 1.0
