@@ -79,6 +79,14 @@ spec:
         client
     }
 
+    /// Ann joins and leaves in front of `witness`, so that the room knows her nick in mentions.
+    async fn visit(&self, witness: &mut DirectClient) {
+        let mut ann = client::connect_session(self.site.addr, &self.cookie).await;
+        ann.join(BRIDGE, "ann").await.unwrap();
+        ann.send(&format!("<presence to='{BRIDGE}/ann' type='unavailable'/>")).await.unwrap();
+        witness.skip_to("unavailable").await;
+    }
+
     /// Posts an urgent message.
     pub async fn page(&self, text: &str) {
         let response = http(self.site.addr, &format!("POST /hooks/bridge/siren/{TOKEN}"), &[], text).await;
@@ -154,6 +162,7 @@ async fn retry_is_dropped_if_the_account_was_disabled_meanwhile() {
     service.respond(Response::Status(503));
     let push = PushSite::with_browser(&service, "").await;
     let mut bob = push.occupant("bob").await;
+    push.visit(&mut bob).await;
     bob.send_groupchat(BRIDGE, "@ann lunch?").await.unwrap();
     service.next().await;
     push.site.ok("account disable ann").await;

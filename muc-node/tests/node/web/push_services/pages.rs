@@ -98,6 +98,9 @@ async fn blocked_colleague_pages_in_a_shared_room_and_causes_no_other_notificati
     let service = PushService::start().await;
     let push = PushSite::with_browser(&service, "").await;
     let mut bob = push.occupant("bob").await;
+    push.visit(&mut bob).await;
+    bob.send_groupchat(BRIDGE, "@ann breakfast?").await.unwrap();
+    assert_eq!(service.next().await.payload["text"], "@ann breakfast?");
     let mut ann = client::connect_session(push.site.addr, &push.cookie).await;
     let block = "<block xmlns='urn:xmpp:blocking'><item jid='bob@example.test'/></block>";
     assert!(ann.ask("set", None, block).await.contains("type='result'"));
@@ -121,15 +124,13 @@ async fn burst_is_combined_and_each_alert_is_covered_within_ten_seconds() {
         assert_eq!(http(push.site.addr, &request, &headers, &body.to_string()).await.status, 200);
     }
     let mut counts = Vec::new();
-    let mut text = String::new();
-    while !text.starts_with("Leak9") {
+    while counts.iter().sum::<u64>() < 10 {
         let page = service.next_within(deadline - Instant::now()).await;
-        let payload = page.unwrap_or_else(|| panic!("only {counts:?}, up to {text:?}")).payload;
-        assert_eq!(payload["alert"], true);
+        let payload = page.unwrap_or_else(|| panic!("only {counts:?}")).payload;
+        assert!(payload["alert"] == true && payload["text"].as_str().unwrap().starts_with("Leak"), "{payload}");
         counts.push(payload["count"].as_u64().unwrap());
-        payload["text"].as_str().unwrap().clone_into(&mut text);
     }
-    assert!(counts.len() < 10 && counts.iter().sum::<u64>() >= 10, "{counts:?}");
+    assert!(counts.len() < 10, "{counts:?}");
 }
 
 #[tokio::test]
