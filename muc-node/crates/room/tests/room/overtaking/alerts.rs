@@ -76,6 +76,19 @@ fn critical_alerts_and_their_resolution_overtake_on_both_links_but_warnings_do_n
 }
 
 #[test]
+fn acknowledgement_passes_a_storm_of_resolutions() {
+    let mut fleet = with_webhook(Options::default());
+    fleet.report("LinkDown", 1, Status::Paging);
+    let id = fleet.rooms[A].logged_ids().pop().unwrap();
+    fleet.report("DiskFull", 300, Status::Paging);
+    fleet.wait(40);
+    fleet.links[A] = Link::Congested;
+    fleet.report("DiskFull", 300, Status::Resolved);
+    fleet.react(&id, "✅");
+    assert_eq!(fleet.open_alerts(HUB)[1], 1);
+}
+
+#[test]
 fn storm_queues_only_a_window_of_copies_in_a_class_behind_urgent_messages() {
     let mut fleet = with_webhook(Options::default());
     fleet.write_backlog(1);

@@ -55,7 +55,7 @@ pub(super) struct Candidate {
     /// A later version exists, which need not be a candidate.
     is_superseded: bool,
     #[serde(default)]
-    priority: Priority,
+    pub priority: Priority,
     #[serde(default)]
     pub bytes: usize,
     /// The message no longer overtakes once none of these alerts pages.
@@ -183,10 +183,6 @@ impl Overtaking {
 
     pub(super) fn candidate(&self, seq: Seq) -> Option<&Candidate> {
         self.candidates.get(seq).or_else(|| self.acknowledgements.candidate(seq))
-    }
-
-    pub(super) fn has_priority(&self, seq: Seq, priority: Priority) -> bool {
-        self.candidate(seq).is_some_and(|candidate| candidate.priority == priority)
     }
 }
 

@@ -14,6 +14,7 @@ use warren_xmpp::{El, ns};
 use super::Candidate;
 use super::arrivals::MAX_ARRIVALS;
 use super::candidates::Priority;
+use crate::feature::acknowledgement::MAX_ACKNOWLEDGEMENT_BYTES;
 use crate::federation::sequence::SequenceSender;
 use crate::federation::{FederationState, Peering, render};
 use crate::payload::Payload;
@@ -282,15 +283,18 @@ impl SequenceSender<'_> {
             let needed = if self.room.info.has_slow_link(peer) { 1 } else { MIN_PASSED_STANZAS };
             return ahead.nth(needed - 1).is_some();
         }
-        let is_other = |seq: Seq| !self.room.federation.early.has_priority(seq, priority);
+        let alike = |seq: Seq| self.room.federation.early.candidate(seq).filter(|it| it.priority == priority);
         if priority == Priority::Acknowledgement {
             // Otherwise, the responses to one message would travel twice on an idle link.
-            return ahead.filter(|(seq, _)| is_other(*seq)).nth(MIN_PASSED_STANZAS - 1).is_some();
+            let is_response = |seq: Seq| alike(seq).is_some_and(|it| it.bytes <= MAX_ACKNOWLEDGEMENT_BYTES);
+            return ahead.filter(|(seq, _)| !is_response(*seq)).nth(MIN_PASSED_STANZAS - 1).is_some();
         }
         if priority == Priority::Alert {
             // The first parts of one change do not pass each other, for the same reason.
             let is_slow = self.room.info.has_slow_link(peer);
-            return ahead.zip(1..).any(|((seq, _), passed)| passed == MIN_PASSED_STANZAS || is_slow && is_other(seq));
+            return ahead
+                .zip(1..)
+                .any(|((seq, _), passed)| passed == MIN_PASSED_STANZAS || is_slow && alike(seq).is_none());
         }
         // Second copies do not count. They would otherwise sustain the queue that justifies them.
         let mut ahead = ahead.filter(|(seq, _)| !peering.parts.early.progress.contains_key(seq)).peekable();
