@@ -1,15 +1,20 @@
 //! A room's list of open alerts, as the web client reads and changes it.
 
 use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use minidom::Element;
+use tokio::time::sleep;
 
 use super::DirectClient;
+use crate::peers::xml::error_of;
+use crate::poll::LONG_TIMEOUT;
 
 const ALERTS: &str = "urn:warren:alerts:0";
 const OPEN_STATES: [&str; 3] = ["paging", "acknowledged", "quiet"];
 const MAX_ROWS_PER_REQUEST: usize = 200;
+const THROTTLED_PAUSE: Duration = Duration::from_secs(1);
 const MAX_REPORTED_DIFFERENCES: usize = 10;
 
 /// One row of the list.
@@ -84,7 +89,13 @@ impl DirectClient {
 
     async fn request_alerts(&mut self, room: &str, offset: usize) -> Result<Element> {
         let request = format!("<alerts xmlns='{ALERTS}' offset='{offset}' max='{MAX_ROWS_PER_REQUEST}'/>");
-        let response = self.iq("get", Some(room), &request).await?;
+        let deadline = Instant::now() + LONG_TIMEOUT;
+        let mut response = self.iq("get", Some(room), &request).await?;
+        // A room limits the bytes that one user reads, so a long list needs pauses.
+        while error_of(&response).is_some_and(|error| error.kind == "wait") && Instant::now() < deadline {
+            sleep(THROTTLED_PAUSE).await;
+            response = self.iq("get", Some(room), &request).await?;
+        }
         let list = response.get_child("alerts", ALERTS).filter(|_| response.attr("type") == Some("result"));
         list.cloned().with_context(|| format!("{room} lists no alerts: {}", String::from(&response)))
     }
