@@ -3,7 +3,7 @@
 //! printed, and belongs in `regressions` once it passes.
 //!
 //! `SEED=7` runs that seed, and traces the shrunk plan if it fails. `SEEDS=800` runs 800 seeds, starting at `SEED` or 0.
-//! `SHRINK=0` prints the failures without shrinking their plans.
+//! `SHRINK=0` shrinks no plan, and traces the whole plan of a single seed.
 
 mod alerts;
 mod deliberate;
@@ -58,16 +58,17 @@ fn run_seeds(draw: fn(u64) -> Plan) {
     let env_number = |name: &str| std::env::var(name).ok().and_then(|number| number.parse::<u64>().ok());
     let first = env_number("SEED");
     let count = env_number("SEEDS").unwrap_or(if first.is_some() { 1 } else { 30 });
+    let max_shrunk = env_number("SHRINK").unwrap_or(MAX_SHRUNK_FAILURES);
     let mut excuses = BTreeMap::<Excuse, u64>::new();
     let mut failures = BTreeMap::<&str, Vec<u64>>::new();
     for seed in (0..count).map(|number| first.unwrap_or_default() + number) {
         let plan = draw(seed);
-        match run(&plan, false) {
+        match run(&plan, count == 1 && max_shrunk == 0) {
             Ok(used) => used.into_iter().for_each(|excuse| *excuses.entry(excuse).or_default() += 1),
             Err(failure @ Failure { kind, .. }) => {
                 println!("seed {seed}, {:?}: {failure:?}", plan.shape);
                 failures.entry(kind).or_default().push(seed);
-                if failures[kind].len() as u64 <= env_number("SHRINK").unwrap_or(MAX_SHRUNK_FAILURES) {
+                if failures[kind].len() as u64 <= max_shrunk {
                     let short = plan.shrink(|plan| run(plan, false).is_err_and(|it| it.kind == kind));
                     println!("seed {seed}: {:?}\n{short:?}", run(&short, count == 1));
                 }

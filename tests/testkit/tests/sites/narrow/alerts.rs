@@ -71,6 +71,8 @@ impl Alerts {
         if !self.watches.is_empty() {
             let webhook = Webhook { nick: "Alerts".into(), token_sha256: [0; 32], urgent: Some(UrgentPosts::All) };
             config.clients.webhooks.insert(WEBHOOK.into(), webhook);
+            // Otherwise a copy pages only the members who have joined it once.
+            config.clients.bookmark = true;
         }
     }
 
