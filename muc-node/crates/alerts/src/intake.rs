@@ -164,7 +164,7 @@ impl Intake {
             match fact {
                 IntakeFact::Queued(serial, queued) => intake.enqueue(serial, queued),
                 IntakeFact::Doubt(id, doubt) => {
-                    drop(intake.doubts.insert(id, Doubt { due: now.mono + DOUBT_PERIOD, ..doubt }))
+                    intake.doubts.insert(id, Doubt { due: now.mono + DOUBT_PERIOD, ..doubt });
                 }
             }
         }

@@ -28,7 +28,7 @@ pub(super) struct Reporting {
 
 #[derive(Debug, Default)]
 pub(super) struct Messages {
-    messages: BTreeMap<Seq, Reporting>,
+    by_position: BTreeMap<Seq, Reporting>,
     by_scope: BTreeSet<(Scope, Seq)>,
     by_id: BTreeMap<Box<str>, Seq>,
     by_name: BTreeSet<(u64, Seq)>,
@@ -52,7 +52,7 @@ impl Messages {
         self.by_scope.insert((message.scope, message.position));
         self.by_id.insert(message.id.clone(), message.position);
         self.by_name.extend(message.names.iter().map(|name| (*name, message.position)));
-        self.messages.insert(message.position, message);
+        self.by_position.insert(message.position, message);
     }
 
     pub fn add(&mut self, scope: Scope, info: &RoomInfo, logged: &DecodedRow, message: &Message, content: &Content) {
@@ -65,7 +65,7 @@ impl Messages {
     }
 
     pub fn remove(&mut self, position: Seq) -> Option<Scope> {
-        let message = self.messages.remove(&position)?;
+        let message = self.by_position.remove(&position)?;
         self.by_scope.remove(&(message.scope, position));
         self.by_id.remove(&message.id);
         for name in message.names {
@@ -77,14 +77,14 @@ impl Messages {
 
     /// The scope of the message with this stanza id.
     pub fn scope_of(&self, id: &str) -> Option<Scope> {
-        Some(self.messages.get(self.by_id.get(id)?)?.scope)
+        Some(self.by_position.get(self.by_id.get(id)?)?.scope)
     }
 
     /// The scope of the newest message to which its author can refer by `id`.
     pub fn scope_of_own(&self, info: &RoomInfo, author: &BareJid, id: &str) -> Option<Scope> {
         let name = name(info, author, id);
         let (_, position) = self.by_name.range((name, Seq(0))..=(name, Seq(u64::MAX))).next_back()?;
-        Some(self.messages.get(position)?.scope)
+        Some(self.by_position.get(position)?.scope)
     }
 
     fn positions(&self, scope: Scope) -> impl DoubleEndedIterator<Item = Seq> {
@@ -100,18 +100,18 @@ impl Messages {
             let widest = Scope { until: UnixMs(u64::MAX), ..scope };
             self.by_scope.range((scope, Seq(0))..=(widest, Seq(u64::MAX))).next().map(|(_, position)| *position)
         };
-        Some(&self.messages.get(&alert.scopes().filter_map(first_with).min()?)?.id)
+        Some(&self.by_position.get(&alert.scopes().filter_map(first_with).min()?)?.id)
     }
 
     pub fn is_oversized(&self) -> bool {
-        self.messages.len() > MAX_MESSAGES + MAX_MESSAGES / 10
+        self.by_position.len() > MAX_MESSAGES + MAX_MESSAGES / 10
     }
 
     /// Forgets the messages without alerts, and the oldest above the bound. An open urgent message keeps its first and
     /// its newest version.
     pub fn prune(&mut self, set: &Set) {
-        let mut excess = self.messages.len().saturating_sub(MAX_MESSAGES);
-        let all: Vec<_> = self.messages.values().map(|message| (message.position, message.scope)).collect();
+        let mut excess = self.by_position.len().saturating_sub(MAX_MESSAGES);
+        let all: Vec<_> = self.by_position.values().map(|message| (message.position, message.scope)).collect();
         for (position, scope) in all {
             let is_needed = set.state(scope.id).is_some_and(State::is_open)
                 && [self.positions(scope).next(), self.newest(scope)].contains(&Some(position));
@@ -124,6 +124,6 @@ impl Messages {
 
     /// The positions that have changed since the last call, each with its message unless that has gone.
     pub fn take_changes(&mut self) -> impl Iterator<Item = (Seq, Option<&Reporting>)> {
-        std::mem::take(&mut self.changed).into_iter().map(|position| (position, self.messages.get(&position)))
+        std::mem::take(&mut self.changed).into_iter().map(|position| (position, self.by_position.get(&position)))
     }
 }
