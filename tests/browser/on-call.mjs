@@ -209,7 +209,8 @@ async function story(visitor) {
   await tina.waitFor(".inbox .acknowledge");
   await inspect(tina, "on-call-inbox");
   await tina.press(".inbox .acknowledge");
-  await tina.waitFor(".inbox", "You are up to date");
+  await tina.waitFor(".sidebar a", "Pumps");
+  await tina.waitForNo(".inbox .acknowledge");
   await join(alice, hq, room);
   await alice.waitFor("article", "Acknowledged by");
   assert.match((await alice.texts("article")).join(), /Acknowledged by \W?Tina Berg/);
