@@ -247,6 +247,16 @@ impl Intake {
         is_whole
     }
 
+    /// Drops the waiting entries that fire `alerts`.
+    pub fn forget(&mut self, alerts: &BTreeSet<Id>) {
+        let is_kept = |entry: &Entry| !matches!(entry, Entry::Fired(firing) if alerts.contains(&firing.id));
+        for (serial, queued) in self.queue.iter_mut().filter(|(_, queued)| !queued.entries.iter().all(is_kept)) {
+            queued.changes = queued.entries.iter().take(queued.changes).filter(|entry| is_kept(entry)).count();
+            queued.entries.retain(is_kept);
+            self.changed.insert(IntakeKey::Queued(*serial));
+        }
+    }
+
     /// Takes what the rates allow now, urgent batches first.
     pub fn take_due(&mut self, now: Duration) -> Vec<Batch> {
         let mut batches = Vec::new();

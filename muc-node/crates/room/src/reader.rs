@@ -2,7 +2,7 @@
 
 use warren_model::QueryResult;
 
-use crate::feature::{anonymity, archive, fast_reconnect, push, repeats, retract};
+use crate::feature::{alert, anonymity, archive, fast_reconnect, push, repeats, retract};
 use crate::io::ReadId;
 use crate::room::Room;
 use crate::{attachment, catchup};
@@ -10,6 +10,7 @@ use crate::{attachment, catchup};
 /// The owner of a store read. It ignores the result of a read that it has abandoned.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reader {
+    Alerts,
     Anonymity,
     Archive,
     Attachments,
@@ -32,6 +33,7 @@ pub(crate) enum Reader {
 pub(crate) fn on_result(room: &mut Room, read: ReadId, mut result: QueryResult) {
     let Some(reader) = room.outbox.take_reader(read) else { return };
     match reader {
+        Reader::Alerts => alert::on_page(room, read, &result),
         Reader::Anonymity => anonymity::on_page(room, &result),
         Reader::Archive => archive::on_read(room, read, &mut result),
         Reader::Attachments => attachment::on_read(room, read, &result),

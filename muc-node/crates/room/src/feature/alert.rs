@@ -9,6 +9,7 @@ mod messages;
 mod names;
 pub(crate) mod overtaking;
 mod records;
+mod scrub;
 mod stamps;
 mod wire;
 
@@ -17,7 +18,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_alerts::{
-    Arrival, Batch, Counts, Entry, Id, Intake, Notification, Person, Posted, Schedule, Set, Source, State,
+    Arrival, Batch, Counts, Entry, Id, Intake, Kind, Notification, Person, Posted, Schedule, Set, Source, State,
 };
 use warren_model::fault::injected;
 use warren_model::{LogKind, Seq, UnixMs};
@@ -27,6 +28,8 @@ use self::holds::Holds;
 pub(super) use self::list::{FEATURE, list_for_administrator};
 use self::messages::Messages;
 pub use self::records::erased_alert_rows;
+use self::scrub::Scrub;
+pub(crate) use self::scrub::on_page;
 pub(crate) use self::stamps::needs_no_voice;
 pub(super) use self::stamps::{stamp, urgent_stamp};
 pub(super) use self::wire::{continuation, is_firing, to_contents, without_stamps};
@@ -51,6 +54,7 @@ pub(crate) struct Alerts {
     schedule: Schedule,
     messages: Messages,
     holds: Holds,
+    scrub: Option<Scrub>,
     /// The alerts whose pages have started or stopped since their records were written.
     rescheduled: BTreeSet<Id>,
     /// Every page that was due up to this time has been delivered.
@@ -206,9 +210,28 @@ pub(super) fn erase(room: &mut Room, user: &BareJid) {
     room.features.alerts.set.erase(&person(&room.info, user));
 }
 
+/// Deletes the alerts that a removed message has opened, together with their texts.
+fn forget_alerts_of(room: &mut Room, position: Seq) {
+    let Alerts { set, intake, messages, .. } = &mut room.features.alerts;
+    let Some(scope) = messages.remove(position) else { return };
+    let ids: BTreeSet<_> = set.members(scope).filter(|(_, joined)| *joined == scope.until).map(|(id, _)| id).collect();
+    let of_webhooks = ids.iter().filter_map(|id| set.get(*id)).filter(|alert| alert.details.kind == Kind::Alert);
+    let first = of_webhooks.map(|alert| alert.arrival.position).min();
+    for id in &ids {
+        set.forget(*id);
+    }
+    if let Some(first) = first {
+        intake.forget(&ids);
+        scrub::start(room, ids, first);
+    }
+}
+
 /// Completes the changes of an input, and stores them.
 pub(crate) fn settle(room: &mut Room) {
-    let removed = room.log.take_removed();
+    for position in room.log.take_removed() {
+        forget_alerts_of(room, position);
+    }
+    scrub::read_next_page(room);
     let never_stops = injected(room.hooks.faults().pages_never_stop);
     let has_peers = room.federation.peers().next().is_some();
     let mut holds = std::mem::take(&mut room.features.alerts.holds);
@@ -216,12 +239,6 @@ pub(crate) fn settle(room: &mut Room) {
     let Parts { view, features, outbox, .. } = room.split();
     let alerts = &mut features.alerts;
     alerts.holds = holds;
-    for scope in removed.into_iter().filter_map(|seq| alerts.messages.remove(seq)).collect::<Vec<_>>() {
-        let reported: Vec<_> = alerts.set.members(scope).filter(|(_, joined)| *joined == scope.until).collect();
-        for (id, _) in reported {
-            alerts.set.forget(id);
-        }
-    }
     let is_pruning =
         alerts.next_pruning <= view.now.mono || alerts.set.is_oversized() || alerts.messages.is_oversized();
     if is_pruning {
@@ -242,10 +259,13 @@ pub(crate) fn settle(room: &mut Room) {
     alerts.save(is_pruning, outbox);
 }
 
-/// Whether the room must run while nobody is in it, because it pages or reports alerts.
+/// Whether the room must run while nobody is in it, because it pages, reports alerts or deletes some.
 pub(crate) fn keeps_loaded(room: &Room) -> bool {
-    let Alerts { set, intake, .. } = &room.features.alerts;
-    !intake.is_empty() || set.has_webhook_alerts() || room.info.site().has_push && set.counts().paging > 0
+    let Alerts { set, intake, scrub, .. } = &room.features.alerts;
+    scrub.is_some()
+        || !intake.is_empty()
+        || set.has_webhook_alerts()
+        || room.info.site().has_push && set.counts().paging > 0
 }
 
 pub(crate) fn deadline(room: &Room) -> Option<Duration> {

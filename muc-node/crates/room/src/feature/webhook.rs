@@ -150,7 +150,7 @@ pub(crate) fn log_due_alerts(room: &mut Room) {
         let (shown, hidden) = alert::to_contents(&batch, parts.first().map(|(_, text)| text.len()));
         // Folding the messages builds these entries again.
         drop(batch.entries);
-        for (count, content) in hidden.into_iter().enumerate() {
+        for (count, content) in hidden.into_iter().filter(|content| !content.is_empty()).enumerate() {
             send(room, &format!("{}+{count}", batch.id), content, &author, &nick);
         }
         send_text(room, parts, &if batch.pages { urgent::with_header(&shown) } else { shown }, &author, &nick);

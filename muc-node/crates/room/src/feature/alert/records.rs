@@ -8,13 +8,14 @@ use warren_alerts::{Alert, Fact, Intake, IntakeFact, Key, Kind, Schedule, Set, S
 use warren_model::{Now, RecordRow, RoomRows, Row, Seq, UnixMs};
 
 use super::messages::{Messages, Reporting};
-use super::{Alerts, Holds, identify};
+use super::{Alerts, Holds, Scrub, identify};
 use crate::ids::Keys;
 use crate::state::Outbox;
 
 /// The start of the key of every [`Record`].
 const KEY_PREFIX: &str = "alert";
 const DELIVERED_KEY: &str = "alert-delivered";
+const SCRUB_KEY: &str = "alert-scrub";
 /// How long an urgent message holds retention back. Any participant can send one that nobody acknowledges.
 const MAX_MESSAGE_HOLD: Duration = Duration::from_hours(24);
 
@@ -25,6 +26,7 @@ enum Record {
     Intake(IntakeFact),
     Message(Reporting),
     Delivered(UnixMs),
+    Scrub(Scrub),
 }
 
 fn to_row(key: String, record: Option<Record>) -> Row {
@@ -39,6 +41,10 @@ fn to_row(key: String, record: Option<Record>) -> Row {
 
 fn write(key: String, record: Option<Record>, outbox: &mut Outbox) {
     outbox.persist(to_row(key, record));
+}
+
+pub(super) fn save_scrub(scrub: Option<&Scrub>, outbox: &mut Outbox) {
+    write(SCRUB_KEY.to_owned(), scrub.cloned().map(Record::Scrub), outbox);
 }
 
 /// The changes that erase a user from the alerts of a stored room. `is_of_equal_site` is whether the room is shared with
@@ -76,6 +82,7 @@ impl Alerts {
                 Ok(Record::Intake(fact)) => intake.push(fact),
                 Ok(Record::Message(message)) => messages.push(message),
                 Ok(Record::Delivered(time)) => alerts.delivered = time,
+                Ok(Record::Scrub(scrub)) => alerts.scrub = Some(scrub),
                 Err(_) => {}
             }
         }

@@ -1,5 +1,6 @@
 //! The elements in which messages carry entries of the set (`docs/reference/client-extensions.md`).
 
+use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use jid::{BareJid, Jid};
@@ -57,6 +58,22 @@ pub(super) fn has_stamps(content: &Content) -> bool {
 
 pub(in crate::feature) fn without_stamps(content: &Content) -> Content {
     if content.has_ns(NS) { content.filter(|child| child.ns != NS) } else { content.clone() }
+}
+
+/// A webhook's message without the entries that fire `alerts`. `None` if it has none.
+pub(super) fn without_firings(content: &Content, alerts: &BTreeSet<Id>) -> Option<Content> {
+    let firing = content.find("firing", NS)?;
+    let all = firing.children();
+    let kept = all.filter(|alert| attr::<Id>(alert, "id").is_none_or(|id| !alerts.contains(&id)));
+    if kept.len() == all.len() {
+        return None;
+    }
+    let firing = El::ns("firing", NS)
+        .attr_opt("scope", firing.attr("scope").as_deref())
+        .attr_opt("in", firing.attr("in").as_deref())
+        .raw(kept.bytes());
+    // Parsing brings the element into the canonical serialisation of stored content.
+    Some(content.filter(|child| !child.is("firing", NS)).concat(&Content::parse(&firing.to_bytes()).ok()?))
 }
 
 /// The critical alerts that a message fires. An urgent message is one itself.

@@ -4,7 +4,7 @@ use warren_room::command::{Notification, PostOutcome, Report};
 
 use super::fixture::*;
 use super::*;
-use crate::harness::Link;
+use crate::harness::{Link, incoming};
 
 #[test]
 fn pages_stop_when_the_last_critical_alert_of_a_group_resolves() {
@@ -235,6 +235,74 @@ fn moderation_of_its_message_ends_an_alert_and_deletes_its_text() {
     moderate(&mut room, &id);
     assert_eq!(pages(&room.advance(DAY)), "");
     assert!(!list(&mut room).xml.contains("hunter2") && !records_contain(&room, "hunter2"));
+}
+
+fn secrets() -> impl Iterator<Item = Report> {
+    (0..40).map(|n| Report { summary: "the password is hunter2".into(), ..critical(&format!("db{n}")) })
+}
+
+#[test]
+fn moderation_deletes_a_group_from_every_entry_and_keeps_the_other_alerts_and_ends() {
+    for restarts in [false, true] {
+        let mut room = room_with(config());
+        notify(&mut room, group("g", [critical("ended")]));
+        notify(&mut room, group("g", secrets().chain([critical("ended")])));
+        let id = newest_id(&room);
+        for n in 0..300 {
+            write(&mut room, ALICE, &format!("chat {n}"), "");
+        }
+        room.advance(2 * HOUR);
+        // This restates the group, in the entries that also report a new alert and an end.
+        notify(&mut room, group("g", secrets().chain([critical("neighbour")])));
+        room.advance(2 * HOUR);
+        for n in 0..11 {
+            report(&mut room, warning(&format!("slow{n}")));
+        }
+        // This restatement waits behind the warnings.
+        notify(&mut room, group("g", secrets().chain([critical("neighbour")])));
+
+        let request =
+            format!("<moderate xmlns='{}' id='{id}'><retract xmlns='{}'/></moderate>", ns::MODERATE, ns::RETRACT);
+        room.deliver(incoming(&format!("<iq type='set' id='1' from='{ALICE}' to='{ROOM}'>{request}</iq>")));
+        while !room.record_keys().contains(&"alert-scrub".into()) {
+            room.complete_next_read().unwrap();
+        }
+        room.complete_next_read().unwrap();
+        assert!(room.log_contains("hunter2"), "the scan must have several pages");
+        if restarts {
+            room.restart();
+        }
+        room.complete_reads();
+        room.advance(MINUTE);
+        assert!(!room.log_contains("hunter2") && !records_contain(&room, "hunter2"));
+        assert!(!room.record_keys().contains(&"alert-scrub".into()));
+        assert!(room.log_contains("name='neighbour'") && room.log_contains("<resolved"));
+        assert!(list(&mut room).states().starts_with("neighbour paging, slow"));
+    }
+}
+
+#[test]
+fn moderation_deletes_a_group_on_the_other_site_too() {
+    let mut sites = two_sites();
+    sites.act(HQ, |room| {
+        let affiliations = config().affiliations;
+        room.declare(RoomConfig { affiliations, ..room.room.config().clone() }).followed_by(room.join(ALICE, "Alice"))
+    });
+    sites.act(SHIP, |room| notify(room, group("g", secrets())));
+    let id = newest_id(&sites.rooms[HQ]);
+    sites.act(SHIP, |room| fire(room, "neighbour"));
+    sites.act(HQ, |room| {
+        let request =
+            format!("<moderate xmlns='{}' id='{id}'><retract xmlns='{}'/></moderate>", ns::MODERATE, ns::RETRACT);
+        room.send_iq(ALICE, "set", &request)
+    });
+    // A site hides what another site's moderator has removed, and deletes it within a week.
+    for room in &mut sites.rooms {
+        room.skip_to(room.now.mono + 8 * DAY);
+        room.handle(Input::Tick);
+        assert!(!room.log_contains("hunter2") && !records_contain(room, "hunter2"));
+        assert_eq!(room.room.alert_counts().paging, 1);
+    }
 }
 
 #[test]
