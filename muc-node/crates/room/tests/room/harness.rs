@@ -50,12 +50,20 @@ impl RoomHarness {
         Self::create(declared(jid, config), site, NOW)
     }
 
-    pub fn create(mut new_room: NewRoom, site: Site, now: Now) -> Self {
+    pub fn create(new_room: NewRoom, site: Site, now: Now) -> Self {
+        Self::create_by(new_room, None, site, now)
+    }
+
+    /// `stanza` is the join or the offer that causes the creation, if any does.
+    pub fn create_by(mut new_room: NewRoom, stanza: Option<&str>, site: Site, now: Now) -> Self {
         allow_jid_exposure(Arc::make_mut(&mut new_room.config), &site);
         let (site, mut store, mut effects) = (Arc::new(site), Model::default(), Vec::new());
         let ownership = store.take_over(Incarnation(1), now.wall);
         let keys = Keys::new(&new_room.secret, &new_room.jid);
-        let mut room = Room::create(new_room, ownership.epoch, site.clone(), now, &mut effects);
+        let mut room = match stanza.map(|xml| Arc::new(Stanza::parse(xml.as_bytes()).unwrap())) {
+            Some(stanza) => Room::create_by_join(new_room, stanza, ownership.epoch, site.clone(), now, &mut effects),
+            None => Room::create(new_room, ownership.epoch, site.clone(), now, &mut effects),
+        };
         room.enable_invariant_checks();
         let mut harness = Self {
             room,

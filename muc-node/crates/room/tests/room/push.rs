@@ -226,6 +226,33 @@ fn room_of_a_user_notifies_people_who_never_joined_only_if_it_is_in_their_list()
 }
 
 #[test]
+fn copy_pages_a_member_who_has_never_joined_only_if_the_original_is_declared() {
+    for (origin, member, created, expected) in [
+        ("", "declared='true'", "", "bob mia: fire"),
+        ("", "", "", "bob mia: fire"),
+        ("", "", "<created/>", "bob: fire"),
+        ("origin='2'", "declared='true'", "", "bob mia: fire"),
+        ("origin='2'", "", "", "bob: fire"),
+    ] {
+        let mut site = push_site();
+        site.peers.get_mut("rooms.ship.lit").unwrap().subscribe = true;
+        let offer = format!(
+            "<presence from='{PEER}' to='{ROOM}' id='v{}'><fmuc xmlns='{}'><offer xmlns='{}' session='1' {origin}>\
+             <settings/><member jid='mia@hq.lit' {member}/>{created}</offer></fmuc></presence>",
+            NOW.wall.0,
+            ns::FMUC,
+            ns::WARREN_FMUC
+        );
+        let config = warren_room::copy::initial_config(&PEER.parse().unwrap(), &site);
+        let mut room =
+            RoomHarness::create_by(NewRoom { uid: "".into(), ..declared(ROOM, config) }, Some(&offer), site, NOW);
+        room.join(ALICE, "Alice");
+        room.join(BOB, "Bob");
+        assert_eq!(pushed(&write(&mut room, ALICE, "fire", URGENT)), expected, "{offer}");
+    }
+}
+
+#[test]
 fn guests_of_any_site_reach_only_followers() {
     let mut room = room_with(config());
     follow(&mut room, "mia");
