@@ -32,6 +32,8 @@ pub struct Alerts {
     posts: Vec<Posted>,
     /// For a site and a key, the number of the post whose end must reach every site.
     ends: BTreeMap<(usize, usize), usize>,
+    /// The ids of the alerts that any site has had as acknowledged or ended.
+    silenced: BTreeSet<String>,
     responses: usize,
     /// For each site, the row of its last acknowledgement, and the elements that withdraw it.
     withdrawals: BTreeMap<usize, (String, String)>,
@@ -71,8 +73,6 @@ impl Alerts {
         if !self.watches.is_empty() {
             let webhook = Webhook { nick: "Alerts".into(), token_sha256: [0; 32], urgent: Some(UrgentPosts::All) };
             config.clients.webhooks.insert(WEBHOOK.into(), webhook);
-            // Otherwise a copy pages only the members who have joined it once.
-            config.clients.bookmark = true;
         }
     }
 

@@ -103,6 +103,14 @@ impl Statement {
         }
     }
 
+    /// The id of the alert or the urgent message that the statement opens.
+    pub fn opened_id(&self) -> Option<&String> {
+        match self {
+            Self::Report { firing: Some(Firing { id, .. }), .. } | Self::Urgent { id, .. } => Some(id),
+            _ => None,
+        }
+    }
+
     pub fn removed_label(&self) -> Option<String> {
         if let Self::Removed(label) = self { Some(label.clone()) } else { None }
     }

@@ -1,6 +1,6 @@
 //! Compares each site's pages with its log, after every event of the simulation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use warren_model::notification::PushRequest;
@@ -15,6 +15,8 @@ use crate::narrow::oracle::{Failure, fail};
 
 /// A page may wait this long, for a catch-up or for its next attempt.
 pub const PAGE_DEADLINE: Duration = Duration::from_mins(1);
+/// A peer can send an alert with the notice that it has ended. The room then waits this long for that end.
+const END_TIMEOUT: Duration = Duration::from_mins(10);
 /// A room applies a post at once, but may take this long to log it.
 const LOG_DELAY: Duration = Duration::from_secs(11);
 
@@ -41,12 +43,15 @@ struct Paging {
     label: String,
     since: Duration,
     last_page: Option<Duration>,
+    /// The end of the wait for an end that another site has.
+    held_until: Duration,
 }
 
 impl Paging {
     /// A reminder comes after a minute, and then before the alert is five times as old as at its last page.
     fn due(&self) -> Duration {
-        self.last_page.map_or(self.since, |at| at + Duration::from_mins(1) + 4 * at.saturating_sub(self.since))
+        let reminder = |at: Duration| at + Duration::from_mins(1) + 4 * at.saturating_sub(self.since);
+        self.last_page.map_or(self.since, reminder).max(self.held_until)
     }
 }
 
@@ -107,6 +112,7 @@ impl Watch {
         now: Duration,
         (rows, pages): (Vec<LogRow>, &[PushRequest]),
         posts: &[Posted],
+        silenced: &mut BTreeSet<String>,
     ) -> Result<(), Failure> {
         let paging = |open: &BTreeMap<String, Alert>| -> BTreeMap<_, _> {
             let paging = open.iter().filter(|(_, alert)| alert.state == State::Paging);
@@ -139,8 +145,12 @@ impl Watch {
         }
         // A site's own alert can page before it is logged.
         let earliest = if self.is_logged(now) { now } else { Duration::ZERO };
+        let opened = self.statements.iter().flatten().filter_map(Statement::opened_id);
+        silenced.extend(opened.filter(|id| !paging.contains_key(*id)).cloned());
+        let arrived: Vec<_> = self.statements[known..].iter().flatten().filter_map(Statement::opened_id).collect();
         for (id, label) in paging {
-            self.paging.entry(id).or_insert(Paging { label, since: now, last_page: None });
+            let held_until = if silenced.contains(&id) && arrived.contains(&&id) { now + END_TIMEOUT } else { now };
+            self.paging.entry(id).or_insert(Paging { label, since: now, last_page: None, held_until });
         }
         for alert in self.paging.values_mut() {
             let mut pages = self.pages.iter().filter(|(at, _)| *at >= earliest);
@@ -195,6 +205,10 @@ impl Fleet {
         if !has_people || !memory.is_up() || memory.push_retry_after.is_some() {
             watch.able_since = now;
         }
+        if !has_people {
+            // A page for nobody is not made up for.
+            watch.paging.values_mut().for_each(|alert| alert.last_page = Some(now));
+        }
         watch.check_deadlines(site, now, !self.wrong_clocks.contains(&site))?;
         let pages: Vec<_> = memory.pushes[watch.seen_pushes..].iter().filter(|it| it.due.is_some()).cloned().collect();
         watch.seen_pushes = memory.pushes.len();
@@ -215,6 +229,6 @@ impl Fleet {
         {
             rows.extend(page);
         }
-        watch.update(site, now, (rows, &pages), &self.alerts.posts)
+        watch.update(site, now, (rows, &pages), &self.alerts.posts, &mut self.alerts.silenced)
     }
 }
