@@ -95,6 +95,12 @@ async fn messages_that_a_backlog_has_displaced_neither_return_nor_page_again() -
     write(tug, "displaced", 2).await?;
     send_urgent(&mut tug.enter(&tug.room("ops")).await?, &tug.room("ops"), "#mayday").await?;
     assert_eq!(service.next().await.payload["text"], "#mayday");
+    // Retention spares an urgent message until it is acknowledged.
+    let mut alice = hub.enter(&hub.room("ops")).await?;
+    let open = alice.open_alerts(&hub.room("ops")).await?;
+    alice.mark_alert(&hub.room("ops"), "acknowledged", &open[0].scope).await?;
+    hub.wait_until("alerts ops", str::is_empty).await;
+    alice.close().await?;
     fleet.heal(HUB, SHIP);
     expect_marked(hub, "backlog11").await;
     expect_trimmed(hub, 10).await;
@@ -104,7 +110,7 @@ async fn messages_that_a_backlog_has_displaced_neither_return_nor_page_again() -
     recover(hub, "").await;
     assert_eq!(marked(hub, "ops").await, kept);
     while let Some(push) = service.next_within(Duration::from_secs(2)).await {
-        assert_ne!(push.payload["attempt"], 1, "only reminders may follow the first page");
+        assert!(push.payload["attempt"] != 1 && push.payload["urgent"] != true, "{}", push.payload);
     }
     let metrics = get(hub.ports.admin.addr(), "/metrics").await.1;
     assert!(
