@@ -34,6 +34,8 @@ fn to_row(key: String, record: Option<Record>) -> Row {
     let mut body = Vec::new();
     // Serialising plain data into a `Vec` cannot fail.
     let _ = ciborium::into_writer(&record, &mut body);
+    // One notification can write tens of thousands of records.
+    body.shrink_to_fit();
     // One input can write tens of thousands of records.
     body.shrink_to_fit();
     Row::Record(RecordRow { key: key.into(), body })
