@@ -49,6 +49,12 @@ impl Set {
         (last.kind == MarkKind::Acknowledged && person != alert.details.author.id).then_some(last)
     }
 
+    /// Whether somebody has withdrawn an acknowledgement of the alert.
+    pub fn has_withdrawal(&self, id: Id) -> bool {
+        let scopes = self.get(id).into_iter().flat_map(Alert::scopes);
+        scopes.flat_map(|scope| self.marks_over(scope, false)).any(|mark| mark.kind == MarkKind::Withdrawn)
+    }
+
     /// The [`Self::acknowledgement`] of each person who has one.
     pub fn acknowledgements<'a>(&'a self, alert: &'a Alert) -> impl Iterator<Item = &'a Mark> {
         let marks = alert.scopes().flat_map(|scope| self.marks_over(scope, false));

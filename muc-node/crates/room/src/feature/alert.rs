@@ -235,7 +235,9 @@ pub(crate) fn settle(room: &mut Room) {
     let never_stops = injected(room.hooks.faults().pages_never_stop);
     let has_peers = room.federation.peers().next().is_some();
     let mut holds = std::mem::take(&mut room.features.alerts.holds);
-    let released = holds.release(room.outbox.now().mono, has_peers, |peer| overtaking::is_catching_up(room, peer));
+    let is_catching_up = |peer: Option<&BareJid>| overtaking::is_catching_up(room, peer);
+    let awaited_ends = || room.topology().awaited_ends(&room.features.alerts.set);
+    let released = holds.release(room.outbox.now().mono, has_peers, is_catching_up, awaited_ends);
     let Parts { view, features, outbox, .. } = room.split();
     let alerts = &mut features.alerts;
     alerts.holds = holds;

@@ -1,5 +1,6 @@
 //! Postpones the first page of an alert whose end may still be on its way from another site.
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -55,16 +56,24 @@ impl Holds {
         now: Duration,
         has_peers: bool,
         is_catching_up: impl Fn(Option<&BareJid>) -> bool,
+        awaited_ends: impl FnOnce() -> BTreeSet<Id>,
     ) -> Vec<Id> {
         self.checked_at = now;
-        let is_over = |cause: &Cause, hold: &mut Hold| {
+        let awaited_ends = LazyCell::new(awaited_ends);
+        let mut released = Vec::new();
+        self.holds.retain(|cause, hold| {
             let may_learn_more = match cause {
                 Cause::Load => has_peers,
                 Cause::CatchUp(peer) => is_catching_up(peer.as_ref()),
             };
-            hold.until <= now || !may_learn_more
-        };
-        self.holds.extract_if(.., is_over).flat_map(|(_, hold)| hold.alerts).collect()
+            let is_overdue = hold.until <= now;
+            if may_learn_more && !is_overdue {
+                return true;
+            }
+            released.extend(hold.alerts.extract_if(.., |id| is_overdue || !awaited_ends.contains(id)));
+            !hold.alerts.is_empty()
+        });
+        released
     }
 
     pub fn deadline(&self) -> Option<Duration> {

@@ -15,8 +15,7 @@ pub(crate) fn is_catching_up(room: &Room, peer: Option<&BareJid>) -> bool {
     let topology = room.topology();
     let is_expected = |peer: &BareJid| {
         let is_reachable = room.delivery.path_is_up(peer.domain().as_str());
-        topology.awaits_end_from(peer)
-            || is_reachable && (topology.awaits_backlog(peer, room.outbox.now().mono) || room.awaits_repair(peer))
+        is_reachable && (topology.awaits_backlog(peer, room.outbox.now().mono) || room.awaits_repair(peer))
     };
     match peer {
         Some(peer) => is_expected(peer),

@@ -2,7 +2,7 @@
 //!
 //! The sender adds `<ended/>`, and each room passes that on. Pages for any other entry of a Warren peer start at once.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
@@ -51,6 +51,11 @@ impl EndedEntries {
     }
 }
 
+/// The announced end may be an acknowledgement that has been withdrawn since, and would then never show.
+fn lacks_end(set: &Set, id: Id) -> bool {
+    set.state(id) == Some(State::Paging) && !set.has_withdrawal(id)
+}
+
 impl SequenceSender<'_> {
     /// The child of `<fmuc/>` for an entry for which `peer` is not to page.
     pub(super) fn ended_element(&self, peer: &BareJid, logged: &DecodedRow) -> Option<El> {
@@ -66,7 +71,7 @@ impl SequenceSender<'_> {
     /// Stops waiting for the oldest ends, if they have arrived or are overdue.
     pub(in crate::federation) fn forget_ended_entries(&mut self) {
         while let Some((_, oldest)) = self.room.federation.ended.0.first_key_value() {
-            let is_paging = oldest.alerts.iter().any(|id| self.room.alerts.state(*id) == Some(State::Paging));
+            let is_paging = oldest.alerts.iter().any(|id| lacks_end(self.room.alerts, *id));
             let is_expected =
                 self.now.mono < oldest.until || self.topology().awaits_backlog(&oldest.peer, self.now.mono);
             if is_paging && is_expected {
@@ -85,9 +90,10 @@ impl Topology<'_> {
             || peering.is_some_and(|peering| !peering.is_warren() && peering.is_receiving_response())
     }
 
-    /// Whether the room lacks an end that the peer has announced. An outage does not make that end less certain.
-    pub(crate) fn awaits_end_from(self, peer: &BareJid) -> bool {
-        self.state.ended.0.values().any(|ended| ended.peer == *peer)
+    /// The alerts whose end a peer has announced, and that the room lacks. An outage does not make it less certain.
+    pub(crate) fn awaited_ends(self, set: &Set) -> BTreeSet<Id> {
+        let announced = self.state.ended.0.values().flat_map(|ended| &ended.alerts);
+        announced.copied().filter(|id| lacks_end(set, *id)).collect()
     }
 
     /// Whether the peer is sending the entries that this room has missed, or is about to.
