@@ -32,7 +32,7 @@ pub struct Alerts {
     posts: Vec<Posted>,
     /// For a site and a key, the number of the post whose end must reach every site.
     ends: BTreeMap<(usize, usize), usize>,
-    /// The ids of the alerts that any site has had as acknowledged or ended.
+    /// The ids of the alerts that any log has had as acknowledged or ended, and the labels of those that a post has ended.
     silenced: BTreeSet<String>,
     responses: usize,
     /// For each site, the row of its last acknowledgement, and the elements that withdraw it.
@@ -129,6 +129,7 @@ impl Fleet {
         let last_posts = self.alerts.last_posts();
         let previous = last_posts.get(&(site, group));
         let mut firing = previous.map(|post| post.firing.clone()).unwrap_or_default();
+        let earlier_labels: BTreeSet<_> = previous.iter().flat_map(|post| post.labels()).collect();
         let mut ended = BTreeMap::new();
         for key in keys {
             let start = match change {
@@ -174,6 +175,7 @@ impl Fleet {
         };
         let posted = Posted { site, group, time, firing };
         let labels: BTreeSet<_> = posted.labels().collect();
+        self.alerts.silenced.extend(earlier_labels.difference(&labels).cloned());
         self.alerts.posts.push(posted);
         self.alerts.watches[site].on_post(self.network.now);
         self.network.admin(site, Command::Room(room(site), RoomCommand::Post(post))).unwrap();

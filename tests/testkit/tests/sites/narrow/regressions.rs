@@ -1,10 +1,13 @@
 //! Plans that have failed.
 
 use super::plan::Cause::{DeletedResource, LastMember, Password, PeerList, Suspension};
+use super::plan::Change::Fire;
+use super::plan::Response::{self, Acknowledge};
 use super::plan::Shape::{Candidates, Equal, Standby, Star};
 use super::plan::Step::{
-    BackUp, Cut, Destroy, EditList, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Mute, Post, Rebuild, Recover,
-    Remove, Restart, RestartBehind, Restore, Retain, Say, Skew, Trim, Undeclare, Wait, Withdraw,
+    BackUp, Cut, Destroy, EditList, EnableAlerts, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Mute, Notify,
+    Post, Rebuild, Recover, Remove, Respond, Restart, RestartBehind, Restore, Retain, Say, Skew, Trim, Undeclare, Wait,
+    Withdraw,
 };
 use super::plan::{Plan, Shape, Step};
 
@@ -298,4 +301,17 @@ fn equal_site_gets_the_messages_and_removals_that_only_the_relay_has_deleted() {
 #[test]
 fn equal_site_recognises_a_relayed_site_that_was_announced_before_its_list_had_it() {
     check(Equal(3), &[EditList(1), Restart(1), Wait(400_000)]);
+}
+
+#[test]
+fn ship_pages_a_declared_member_who_has_never_joined() {
+    check(Star, &[EnableAlerts, Notify(0, Fire, 5)]);
+}
+
+#[test]
+fn restored_site_pages_although_an_announced_end_has_been_withdrawn() {
+    let answered = [EnableAlerts, Wait(967), Say(3, 0), Wait(934), Respond(2, Acknowledge, 0), Wait(16_891), Say(2, 2)];
+    let unanswered = [Wait(847), Undeclare(1), Cut(0, 1), Say(0, 3), Wait(54_984), Notify(0, Fire, 2)];
+    let loss = [Respond(2, Response::Withdraw, 0), Heal(1), Restore(0), Cut(1, 0), Wait(200_000)];
+    check(Equal(4), &[&answered[..], &unanswered, &loss].concat());
 }

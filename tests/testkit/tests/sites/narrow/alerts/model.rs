@@ -54,6 +54,8 @@ pub enum State {
 pub struct Alert {
     pub label: String,
     pub state: State,
+    /// Whether anybody's last mark on the alert is a withdrawal.
+    pub is_withdrawn: bool,
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -205,19 +207,21 @@ pub fn fold(rows: &[Vec<Statement>]) -> BTreeMap<String, Alert> {
         };
         let marks = marks.iter().filter(covers);
         let last_of_each: BTreeMap<_, _> = marks.clone().map(|mark| (mark.person, mark.kind.as_str())).collect();
+        let is_withdrawn = last_of_each.values().any(|kind| *kind == "withdrawn");
         if marks.clone().any(|mark| mark.kind == "closed") {
             None
         } else if last_of_each.values().any(|kind| *kind == "acknowledged") {
-            Some(State::Acknowledged)
+            Some((State::Acknowledged, is_withdrawn))
         } else {
-            Some(unacknowledged)
+            Some((unacknowledged, is_withdrawn))
         }
     };
     let alerts = last_words.into_iter().filter_map(|((_, key), (_, firing))| {
         let Firing { id, label, .. } = firing.as_ref()?;
         Some((id, label, state(id, if is_critical(key) { State::Paging } else { State::Quiet })?))
     });
-    let unanswered = messages.into_iter().filter(|(id, _)| state(id, State::Paging) == Some(State::Paging));
-    let open = alerts.chain(unanswered.map(|(id, label)| (id, label, State::Paging)));
-    open.map(|(id, label, state)| (id.clone(), Alert { label: label.clone(), state })).collect()
+    let messages = messages.into_iter().filter_map(|(id, label)| Some((id, label, state(id, State::Paging)?)));
+    let open = alerts.chain(messages.filter(|(.., (state, _))| *state == State::Paging));
+    open.map(|(id, label, (state, is_withdrawn))| (id.clone(), Alert { label: label.clone(), state, is_withdrawn }))
+        .collect()
 }

@@ -149,8 +149,13 @@ impl Watch {
         silenced.extend(opened.filter(|id| !paging.contains_key(*id)).cloned());
         let arrived: Vec<_> = self.statements[known..].iter().flatten().filter_map(Statement::opened_id).collect();
         for (id, label) in paging {
-            let held_until = if silenced.contains(&id) && arrived.contains(&&id) { now + END_TIMEOUT } else { now };
-            self.paging.entry(id).or_insert(Paging { label, since: now, last_page: None, held_until });
+            let awaits_end = arrived.contains(&&id) && (silenced.contains(&id) || silenced.contains(&label));
+            let held_until = if awaits_end { now + END_TIMEOUT } else { now };
+            let is_withdrawn = self.open[&id].is_withdrawn;
+            let alert = self.paging.entry(id).or_insert(Paging { label, since: now, last_page: None, held_until });
+            if is_withdrawn {
+                alert.held_until = alert.held_until.min(now);
+            }
         }
         for alert in self.paging.values_mut() {
             let mut pages = self.pages.iter().filter(|(at, _)| *at >= earliest);
