@@ -266,10 +266,13 @@ impl Fleet {
             if let Some(number) = stored.iter().find(|number| self.deliberate.has_deleted(site, **number)) {
                 return fail("deleted message returned", format!("m{number} on site {site}"));
             }
+            // A copy that learns late of a destruction is replaced, together with its record of the pages.
+            let may_be_replaced = site != 0 && self.deliberate.doomed.is_some();
+            let may_repeat = may_be_replaced || self.restarts.contains(&site) || self.alerts.has_withdrawals;
             let mut pages = BTreeSet::new();
             let first_attempts = self.network.sites[site].pushes.iter().map(|push| &push.notification);
             for page in first_attempts.filter(|it| it.is_urgent && !it.is_alert && it.attempt == 1) {
-                if !pages.insert(&page.text) && !self.restarts.contains(&site) && !self.alerts.has_withdrawals {
+                if !pages.insert(&page.text) && !may_repeat {
                     return fail("message paged twice", format!("{} on site {site}", page.text));
                 }
             }

@@ -315,3 +315,8 @@ fn restored_site_pages_although_an_announced_end_has_been_withdrawn() {
     let loss = [Respond(2, Response::Withdraw, 0), Heal(1), Restore(0), Cut(1, 0), Wait(200_000)];
     check(Equal(4), &[&answered[..], &unanswered, &loss].concat());
 }
+
+#[test]
+fn copy_that_has_missed_a_destruction_gets_the_new_room_s_urgent_message() {
+    check(Standby, &[EnablePages, Cut(2, 0), Destroy, Say(0, 3)]);
+}
