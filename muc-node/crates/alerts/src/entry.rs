@@ -131,6 +131,10 @@ pub struct Mark {
     pub nick: String,
     /// The mark belongs to a reaction, so removing that reaction withdraws it.
     pub is_reaction: bool,
+    /// The id that the author has while their site is not an equal one. The list of those sites can change between an
+    /// acknowledgement and its withdrawal.
+    #[serde(default)]
+    pub account: Id,
 }
 
 /// A person's response.

@@ -7,13 +7,25 @@ use crate::{Id, Kind, Mark, MarkKind, Scope, State};
 
 impl Set {
     pub(super) fn mark(&mut self, mark: &Mark, now: UnixMs) -> Vec<Id> {
-        let key = MarkKey::of(mark);
-        if self.marks.get(&key).is_some_and(|(known, _)| known >= mark) {
+        // The copy has no nick, because an erasure would not find it.
+        let is_new_for_account = mark.kind == MarkKind::Withdrawn
+            && mark.account != mark.person
+            && self.insert_mark(Mark { person: mark.account, nick: String::new(), ..mark.clone() }, now);
+        if !self.insert_mark(mark.clone(), now) && !is_new_for_account {
             return Vec::new();
         }
-        self.marks.insert(key, (mark.clone(), now));
-        self.changed.insert(Key::Mark(key));
         self.members(mark.scope).map(|(id, _)| id).filter(|id| self.state(*id) != Some(State::Resolved)).collect()
+    }
+
+    /// Returns whether the mark is the latest with its key.
+    fn insert_mark(&mut self, mark: Mark, now: UnixMs) -> bool {
+        let key = MarkKey::of(&mark);
+        let is_new = self.marks.get(&key).is_none_or(|(known, _)| *known < mark);
+        if is_new {
+            self.marks.insert(key, (mark, now));
+            self.changed.insert(Key::Mark(key));
+        }
+        is_new
     }
 
     /// One person's marks whose scope includes `scope`.
@@ -40,13 +52,17 @@ impl Set {
 
     /// Whether a person has closed the alert with this id, which the set may have forgotten since.
     pub(crate) fn is_closed(&self, id: Id) -> bool {
-        self.state(id) == Some(State::Closed) || self.marks_over(id.into(), true).next().is_some()
+        self.get(id).is_some_and(|alert| self.closer(alert).is_some())
+            || self.marks_over(id.into(), true).next().is_some()
     }
 
     /// A person's acknowledgement, unless it is withdrawn. That of the alert's author does not count.
     pub fn acknowledgement(&self, alert: &Alert, person: Id) -> Option<&Mark> {
         let last = alert.scopes().flat_map(|scope| self.marks_by(person, scope, false)).max()?;
-        (last.kind == MarkKind::Acknowledged && person != alert.details.author.id).then_some(last)
+        let mut of_account = alert.scopes().flat_map(|scope| self.marks_by(last.account, scope, false));
+        let is_withdrawn = last.kind != MarkKind::Acknowledged
+            || of_account.any(|mark| mark.kind == MarkKind::Withdrawn && mark.version > last.version);
+        (!is_withdrawn && person != alert.details.author.id).then_some(last)
     }
 
     /// Whether somebody has withdrawn an acknowledgement of the alert.

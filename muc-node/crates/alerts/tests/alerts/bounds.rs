@@ -37,6 +37,7 @@ fn acknowledge(set: &mut Set, time: u64, alert: Id) {
         person: Id(time),
         nick: String::new(),
         is_reaction: false,
+        account: Id(time),
     };
     apply(set, time, &Entry::Marked(mark));
 }

@@ -87,7 +87,15 @@ fn mark() -> impl Strategy<Value = Entry> {
     parts.prop_map(|(name, kind, id, until, version, is_reaction)| {
         let scope = Scope { id, until: UnixMs(until) };
         let person = person(name, 0).id;
-        Entry::Marked(Mark { version: UnixMs(version), kind, scope, person, nick: name.into(), is_reaction })
+        Entry::Marked(Mark {
+            version: UnixMs(version),
+            kind,
+            scope,
+            person,
+            nick: name.into(),
+            is_reaction,
+            account: person,
+        })
     })
 }
 

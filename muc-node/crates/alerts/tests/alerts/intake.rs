@@ -208,7 +208,15 @@ fn closed_alert_that_only_its_own_site_has_forgotten_pages_everywhere_when_it_re
     let close_all = |site: &mut Site| {
         let scope: Scope = site.set.webhook_scopes().pop_first().unwrap();
         let (version, person) = (site.now.wall, person("ann", 0).id);
-        let mark = Mark { version, kind: MarkKind::Closed, scope, person, nick: "Ann".into(), is_reaction: false };
+        let mark = Mark {
+            version,
+            kind: MarkKind::Closed,
+            scope,
+            person,
+            nick: "Ann".into(),
+            is_reaction: false,
+            account: person,
+        };
         site.append(Entry::Marked(mark));
     };
     site.post(&sender.notification(0));

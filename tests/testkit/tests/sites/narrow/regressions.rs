@@ -1,8 +1,8 @@
 //! Plans that have failed.
 
 use super::plan::Cause::{DeletedResource, LastMember, Password, PeerList, Suspension};
-use super::plan::Change::Fire;
-use super::plan::Response::{self, Acknowledge};
+use super::plan::Change::{Fire, Share, Unlist};
+use super::plan::Response::{self, Acknowledge, AcknowledgeAll, CloseAll};
 use super::plan::Shape::{Candidates, Equal, Standby, Star};
 use super::plan::Step::{
     BackUp, Cut, Destroy, EditList, EnableAlerts, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Mute, Notify,
@@ -319,4 +319,18 @@ fn restored_site_pages_although_an_announced_end_has_been_withdrawn() {
 #[test]
 fn copy_that_has_missed_a_destruction_gets_the_new_room_s_urgent_message() {
     check(Standby, &[EnablePages, Cut(2, 0), Destroy, Say(0, 3)]);
+}
+
+#[test]
+fn alert_that_was_closed_and_has_ended_on_one_site_opens_on_another() {
+    let fired = [EnableAlerts, Mute(0, 1), Notify(2, Fire, 4), Notify(1, Share, 4)];
+    check(Equal(3), &[&fired[..], &[Restore(1), Notify(2, Unlist, 4), Respond(0, CloseAll, 0)]].concat());
+}
+
+#[test]
+fn withdrawal_applies_although_the_list_of_equal_sites_has_changed_since_the_acknowledgement() {
+    let acknowledged = [Notify(3, Fire, 1), Respond(3, AcknowledgeAll, 0), Wait(2000)];
+    let withdrawn = [EditList(1), Wait(10_000), Respond(3, Response::Withdraw, 0), Wait(2000)];
+    check(Equal(4), &[&[EnableAlerts][..], &acknowledged, &withdrawn].concat());
+    check(Equal(4), &[&[EnableAlerts, EditList(1)][..], &acknowledged, &withdrawn].concat());
 }

@@ -11,7 +11,7 @@ use warren_xmpp::form::is_true;
 use warren_xmpp::ns::WARREN_ALERTS as NS;
 use warren_xmpp::{ChildRef, Content, El, ns};
 
-use super::{names, person};
+use super::{identify, names, person};
 use crate::feature::webhook::has_webhook_address;
 use crate::federation::presence::without_alias;
 use crate::mention;
@@ -261,6 +261,7 @@ pub(super) fn parse_logged(
             person: author.id,
             nick: row.nick.to_string(),
             is_reaction,
+            account: identify(view.info.keys(), view.info.jid(), &author.jid, false).id,
         }))
     }));
     if let Some(id) = content.find("urgent", NS).and_then(|stamp| attr(&stamp, "id")) {
