@@ -43,18 +43,20 @@ async fn working_secret(secrets: &Api<Secret>) -> Result<BTreeMap<String, String
     .await
 }
 
-/// Fires an alert in an Alertmanager with one receiver for each way to use the Secret, and waits for both posts.
-async fn fire_alert(site: &mut Site, secret: &BTreeMap<String, String>) -> Result<()> {
+/// Fires one alert for each way in which an Alertmanager can use the Secret, and waits for their messages.
+async fn fire_alerts(site: &mut Site, secret: &BTreeMap<String, String>) -> Result<()> {
     let dir = tempfile::tempdir()?;
     let [token, config] = ["token", "config.yml"].map(|name| dir.path().join(name));
     std::fs::write(&token, &secret["token"])?;
     let by_header =
         json!({"url": secret["urlWithoutToken"], "http_config": {"authorization": {"credentials_file": token}}});
-    let receiver = json!({"name": "warren", "webhook_configs": [{"url": secret["url"]}, by_header]});
-    std::fs::write(
-        &config,
-        json!({"route": {"receiver": "warren", "group_wait": "0s"}, "receivers": [receiver]}).to_string(),
-    )?;
+    let receivers = json!([
+        {"name": "url", "webhook_configs": [{"url": secret["url"]}]},
+        {"name": "header", "webhook_configs": [by_header]},
+    ]);
+    let routes = json!([{"receiver": "header", "matchers": ["alertname=RefundsLate"]}]);
+    let route = json!({"receiver": "url", "group_wait": "0s", "routes": routes});
+    std::fs::write(&config, json!({"route": route, "receivers": receivers}).to_string())?;
     let address = free_addr()?;
     let args = [
         format!("--config.file={}", config.display()),
@@ -71,10 +73,10 @@ async fn fire_alert(site: &mut Site, secret: &BTreeMap<String, String>) -> Resul
         logs: Vec::new(),
     })?;
     let api = format!("http://{address}/api/v2/alerts");
-    let alerts = r#"[{"labels": {"alertname": "CardsDeclined", "severity": "critical"}}]"#;
-    eventually("Alertmanager starts", async || expect_status(&api, alerts, "200").await).await?;
-    for _ in 0..2 {
-        site.link.expect("the alert", WAIT_TIMEOUT, |stanza| String::from(stanza).contains("CardsDeclined")).await?;
+    for name in ["CardsDeclined", "RefundsLate"] {
+        let alerts = json!([{"labels": {"alertname": name, "severity": "critical"}}]).to_string();
+        eventually("Alertmanager starts", async || expect_status(&api, &alerts, "200").await).await?;
+        site.link.expect(name, WAIT_TIMEOUT, |stanza| String::from(stanza).contains(name)).await?;
     }
     Ok(())
 }
@@ -100,7 +102,7 @@ fn generated_secret_works_while_its_room_is_declared_and_until_it_is_deleted() {
         let link = site.rooms[0].get(ROOM).await?.status.and_then(|status| status.url).unwrap_or_default();
         ensure!(link.ends_with(&format!("/chat#room={ROOM}%40{}", site.world.domain())), "{link}");
         site.join("ann", ROOM).await?;
-        fire_alert(&mut site, &first).await?;
+        fire_alerts(&mut site, &first).await?;
 
         let is_refused = async || expect_status(&first["url"], "{}", "401").await;
         site.delete(0, ROOM).await?;
