@@ -131,6 +131,9 @@ fn arrival(view: RoomView<'_>) -> Arrival {
 
 /// Folds a new log entry.
 pub(crate) fn on_append(room: &mut Room, logged: &DecodedRow) {
+    if logged.is_recovered() {
+        room.features.alerts.holds.note_progress(room.outbox.now().mono);
+    }
     if let (Payload::Message(message), LogKind::Message) = (&logged.payload, logged.row.kind)
         && message.retracted.is_none()
         && !(message.recovered && injected(room.hooks.faults().recovered_alerts_ignored))

@@ -1,7 +1,7 @@
 //! Plans that have failed.
 
 use super::plan::Cause::{DeletedResource, LastMember, Password, PeerList, Suspension};
-use super::plan::Change::{Fire, Share, Unlist};
+use super::plan::Change::{Fire, Resolve, Share, Unlist};
 use super::plan::Response::{self, Acknowledge, AcknowledgeAll, CloseAll};
 use super::plan::Shape::{Candidates, Equal, Standby, Star};
 use super::plan::Step::{
@@ -333,4 +333,13 @@ fn withdrawal_applies_although_the_list_of_equal_sites_has_changed_since_the_ack
     let withdrawn = [EditList(1), Wait(10_000), Respond(3, Response::Withdraw, 0), Wait(2000)];
     check(Equal(4), &[&[EnableAlerts][..], &acknowledged, &withdrawn].concat());
     check(Equal(4), &[&[EnableAlerts, EditList(1)][..], &acknowledged, &withdrawn].concat());
+}
+
+#[test]
+fn rebuilt_site_pages_while_its_recovery_waits_for_a_peer_that_has_left() {
+    let first = [EnableAlerts, Notify(0, Fire, 1), Wait(5039), Notify(0, Resolve, 1), Say(2, 2), Notify(0, Fire, 2)];
+    let cut = [Wait(16_817), Isolate(0), Wait(930), Notify(2, Fire, 3), Notify(2, Fire, 8), Notify(2, Fire, 0)];
+    let second = [Notify(2, Resolve, 3), Notify(2, Fire, 2), Notify(2, Fire, 2), Wait(161), Wait(873), Rebuild(2)];
+    let loss = [Wait(852), Wait(89_748), Wait(28_774), Wait(867), Rebuild(1), Heal(0)];
+    check(Equal(3), &[&first[..], &cut, &second, &loss].concat());
 }

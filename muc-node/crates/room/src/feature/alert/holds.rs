@@ -11,6 +11,8 @@ use warren_alerts::Id;
 const MAX_HOLD: Duration = Duration::from_mins(10);
 /// Any load may be a restore. The stored peerings then look up to date until the peers have responded.
 const HOLD_AFTER_LOAD: Duration = Duration::from_secs(30);
+/// A catch-up that brings nothing for this long is waiting for a site or a timer.
+const MAX_SILENCE: Duration = Duration::from_secs(30);
 /// A catch-up can end by a timeout, which is no input of its own.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -31,19 +33,27 @@ struct Hold {
 pub(super) struct Holds {
     holds: BTreeMap<Cause, Hold>,
     checked_at: Duration,
+    /// When the last recovered or held entry arrived.
+    progressed_at: Duration,
 }
 
 impl Holds {
     /// `alerts` need a page, and have had none.
     pub fn after_load(alerts: BTreeSet<Id>, now: Duration) -> Self {
-        Self { holds: BTreeMap::from([(Cause::Load, Hold { alerts, until: now + HOLD_AFTER_LOAD })]), checked_at: now }
+        let holds = BTreeMap::from([(Cause::Load, Hold { alerts, until: now + HOLD_AFTER_LOAD })]);
+        Self { holds, checked_at: now, progressed_at: now }
     }
 
     pub fn is_after_load(&self) -> bool {
         self.holds.contains_key(&Cause::Load)
     }
 
+    pub fn note_progress(&mut self, now: Duration) {
+        self.progressed_at = now;
+    }
+
     pub fn add(&mut self, peer: Option<&BareJid>, alerts: Vec<Id>, now: Duration) {
+        self.note_progress(now);
         if !alerts.is_empty() {
             let hold = || Hold { alerts: BTreeSet::new(), until: now + MAX_HOLD };
             self.holds.entry(Cause::CatchUp(peer.cloned())).or_insert_with(hold).alerts.extend(alerts);
@@ -64,7 +74,7 @@ impl Holds {
         self.holds.retain(|cause, hold| {
             let may_learn_more = match cause {
                 Cause::Load => has_peers,
-                Cause::CatchUp(peer) => is_catching_up(peer.as_ref()),
+                Cause::CatchUp(peer) => now < self.progressed_at + MAX_SILENCE && is_catching_up(peer.as_ref()),
             };
             let is_overdue = hold.until <= now;
             if may_learn_more && !is_overdue {
