@@ -31,7 +31,7 @@ struct Hold {
 
 #[derive(Debug, Default)]
 pub(super) struct Holds {
-    holds: BTreeMap<Cause, Hold>,
+    by_cause: BTreeMap<Cause, Hold>,
     checked_at: Duration,
     /// When the last recovered or held entry arrived.
     progressed_at: Duration,
@@ -40,12 +40,12 @@ pub(super) struct Holds {
 impl Holds {
     /// `alerts` need a page, and have had none.
     pub fn after_load(alerts: BTreeSet<Id>, now: Duration) -> Self {
-        let holds = BTreeMap::from([(Cause::Load, Hold { alerts, until: now + HOLD_AFTER_LOAD })]);
-        Self { holds, checked_at: now, progressed_at: now }
+        let by_cause = BTreeMap::from([(Cause::Load, Hold { alerts, until: now + HOLD_AFTER_LOAD })]);
+        Self { by_cause, checked_at: now, progressed_at: now }
     }
 
     pub fn is_after_load(&self) -> bool {
-        self.holds.contains_key(&Cause::Load)
+        self.by_cause.contains_key(&Cause::Load)
     }
 
     pub fn note_progress(&mut self, now: Duration) {
@@ -56,7 +56,7 @@ impl Holds {
         self.note_progress(now);
         if !alerts.is_empty() {
             let hold = || Hold { alerts: BTreeSet::new(), until: now + MAX_HOLD };
-            self.holds.entry(Cause::CatchUp(peer.cloned())).or_insert_with(hold).alerts.extend(alerts);
+            self.by_cause.entry(Cause::CatchUp(peer.cloned())).or_insert_with(hold).alerts.extend(alerts);
         }
     }
 
@@ -71,7 +71,7 @@ impl Holds {
         self.checked_at = now;
         let awaited_ends = LazyCell::new(awaited_ends);
         let mut released = Vec::new();
-        self.holds.retain(|cause, hold| {
+        self.by_cause.retain(|cause, hold| {
             let may_learn_more = match cause {
                 Cause::Load => has_peers,
                 Cause::CatchUp(peer) => now < self.progressed_at + MAX_SILENCE && is_catching_up(peer.as_ref()),
@@ -87,6 +87,6 @@ impl Holds {
     }
 
     pub fn deadline(&self) -> Option<Duration> {
-        (!self.holds.is_empty()).then_some(self.checked_at + CHECK_INTERVAL)
+        (!self.by_cause.is_empty()).then_some(self.checked_at + CHECK_INTERVAL)
     }
 }
