@@ -245,7 +245,7 @@ fn copy_pages_a_member_who_has_never_joined_only_if_the_original_is_declared() {
         );
         let config = warren_room::copy::initial_config(&PEER.parse().unwrap(), &site);
         let mut room =
-            RoomHarness::create_by(NewRoom { uid: "".into(), ..declared(ROOM, config) }, Some(&offer), site, NOW);
+            RoomHarness::create_by(NewRoom { uid: String::new(), ..declared(ROOM, config) }, Some(&offer), site, NOW);
         room.join(ALICE, "Alice");
         room.join(BOB, "Bob");
         assert_eq!(pushed(&write(&mut room, ALICE, "fire", URGENT)), expected, "{offer}");
