@@ -1,4 +1,5 @@
-//! The fields for direct client access: `MucService.spec.clients`, and the groups and webhooks of a `FederatedRoom`.
+//! The fields for direct client access: `MucService.spec.clients`, and the groups, webhooks and HTTP API of a
+//! `FederatedRoom`.
 
 use std::collections::BTreeMap;
 
@@ -339,12 +340,50 @@ pub struct WebhookSpec {
     #[schemars(length(max = 16), inner(length(min = 1, max = 63)))]
     #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Set))]
     pub urgent_severities: Vec<String>,
+    /// An alert that the sender repeats to show that it is alive. It posts no message. When it stops, or this site
+    /// does, the equal sites open an alert. Write {} for the defaults. Default: none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub heartbeat: Option<HeartbeatSpec>,
+}
+
+/// An alert that always fires, so that its absence shows a failure of the sender.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct HeartbeatSpec {
+    /// The alert's name. 1 to 256 characters. Default Watchdog.
+    #[schemars(length(min = 1, max = 256))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub alert: Option<String>,
+    /// The time without the alert after which it is missing. Allow for two repetitions. 1s to 24h. Default 2m.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<Period<SECOND, DAY>>,
 }
 
 impl WebhookSpec {
     /// The Secret key that holds the token. `room` is the name of the FederatedRoom.
     pub fn token(&self, room: &str) -> SecretKeyRef {
         let generated = || SecretKeyRef { name: format!("{room}-webhook-{}", self.name), key: "token".to_owned() };
+        self.token_secret_ref.clone().unwrap_or_else(generated)
+    }
+}
+
+/// The token of a room's HTTP API.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize, KubeSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ApiSpec {
+    /// The Secret key that holds the token, as for a webhook. Set either this field or generateSecret.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub token_secret_ref: Option<SecretKeyRef>,
+    /// Whether the operator generates the token, as for a webhook. It writes the keys token and url to the Secret
+    /// RESOURCE-api. Default false.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub generate_secret: Option<bool>,
+}
+
+impl ApiSpec {
+    /// The Secret key that holds the token. `room` is the name of the FederatedRoom.
+    pub fn token(&self, room: &str) -> SecretKeyRef {
+        let generated = || SecretKeyRef { name: format!("{room}-api"), key: "token".to_owned() };
         self.token_secret_ref.clone().unwrap_or_else(generated)
     }
 }

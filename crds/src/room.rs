@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::bounded::{Count, DAY, Period, SECOND};
-use crate::clients::{GroupEntry, WebhookSpec};
+use crate::clients::{ApiSpec, GroupEntry, WebhookSpec};
 use crate::k8s::KubeSchema;
 use crate::peer::{RemoteKick, RemoteModeration};
 use crate::service::ArchiveSpec;
@@ -119,6 +119,11 @@ pub struct FederatedRoomSpec {
     #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["name".into()])))]
     pub webhooks: Vec<WebhookSpec>,
 
+    /// The room's HTTP API, whose token reads the alerts and all messages, and sets who is on call. It requires
+    /// spec.clients in the MucService. Default: off.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub api: Option<ApiSpec>,
+
     /// The room's peerings with rooms on other sites. If unset, the room is not federated unless spec.rooms of a
     /// FederationPeer allows that peer to join it. In that case, a semi-anonymous room must still set jidExposure.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -129,7 +134,7 @@ pub struct FederatedRoomSpec {
     pub archive: Option<ArchiveSpec>,
 
     /// What happens to the room when this object is deleted. Retain (default): the room keeps its history and stays
-    /// open to users, but loses its peers, groups and webhooks. Destroy: the occupants are removed and all of the
+    /// open to users, but loses its peers, groups and tokens. Destroy: the occupants are removed and all of the
     /// room's data is deleted.
     #[serde(default)]
     pub deletion_policy: DeletionPolicy,

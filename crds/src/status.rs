@@ -225,7 +225,15 @@ pub struct FederatedRoomStatus {
     #[schemars(length(max = FederatedRoomStatus::MAX_PEERS))]
     #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()])))]
     pub peers: Vec<RoomPeer>,
-    /// The conditions Accepted, Programmed, Hosted, Federated and Ready. Reconciling, Stalled and Paused are
+    /// The number of people whom the room can page, on all of its sites. Present only if a webhook can page.
+    #[schemars(range(min = 0))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pageable: Option<i64>,
+    /// The name of the person on call.
+    #[schemars(length(max = 1024))]
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub on_call: Option<String>,
+    /// The conditions Accepted, Programmed, Hosted, Federated, Paging and Ready. Reconciling, Stalled and Paused are
     /// present only while they are true.
     #[serde(default)]
     #[schemars(length(max = 16))]

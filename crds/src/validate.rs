@@ -25,6 +25,7 @@ mod tenants;
 #[cfg(test)]
 #[allow(clippy::needless_pass_by_value, reason = "callers pass json! literals")]
 mod tests;
+mod tokens;
 mod users;
 mod workload;
 

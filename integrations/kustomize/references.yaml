@@ -19,6 +19,7 @@ nameReference:
   - {group: warren.chat, kind: MucService, path: spec/transport/component/secretRef/name}
   - {group: warren.chat, kind: MucService, path: spec/transport/s2s/caSecretRef/name}
   - {group: warren.chat, kind: MucService, path: spec/transport/s2s/tls/secretName}
+  - {group: warren.chat, kind: FederatedRoom, path: spec/api/tokenSecretRef/name}
   - {group: warren.chat, kind: FederatedRoom, path: spec/config/passwordSecretRef/name}
   - {group: warren.chat, kind: FederatedRoom, path: spec/webhooks/tokenSecretRef/name}
   - {group: warren.chat, kind: FederationPeer, path: spec/auth/caBundleRef/name}

@@ -257,6 +257,7 @@ pub fn peer_secrets(peer: &FederationPeer) -> BTreeSet<SecretName> {
 pub fn room_secrets(room: &FederatedRoom) -> BTreeSet<SecretName> {
     let password = room.spec.config.as_ref().and_then(|config| config.password_secret_ref.as_ref());
     let tokens = room.spec.webhooks.iter().map(|webhook| webhook.token(&room.name_any()));
+    let tokens = tokens.chain(room.spec.api.as_ref().map(|api| api.token(&room.name_any())));
     let namespace = room.metadata.namespace.clone().unwrap_or_default();
     password.cloned().into_iter().chain(tokens).map(|reference| (namespace.clone(), reference.name)).collect()
 }

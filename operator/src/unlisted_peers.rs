@@ -153,6 +153,7 @@ mod tests {
             connected: true,
             connection_error: String::new(),
             undeclared_owners: None,
+            paging: None,
             exceeds_permission: false,
             shard: Shard(0),
         };

@@ -26,7 +26,7 @@ pub(super) fn salvage(object: &Value, resource: &Resource, salvaged: &mut Declar
     }
     if object["kind"] == "FederatedRoom" {
         kept["spec"] = json!({"serviceRef": {"name": ""}, "config": {}});
-        copy(&mut kept["spec"], spec, &["affiliations", "groups", "openTo", "webhooks"]);
+        copy(&mut kept["spec"], spec, &["affiliations", "api", "groups", "openTo", "webhooks"]);
         copy(&mut kept["spec"]["config"], &spec["config"], &["passwordSecretRef"]);
         salvaged.rooms.extend(serde_json::from_value(kept).ok());
     } else if object["kind"] == "MucService" {

@@ -223,6 +223,9 @@ FederatedRoom:
 - fields: ["spec.webhooks[]"]
   rule: has(self.tokenSecretRef) != self.?generateSecret.orValue(false)
   message: "a webhook needs exactly one source of its token: write either tokenSecretRef or generateSecret: true"
+- fields: ["spec.api"]
+  rule: has(self.tokenSecretRef) != self.?generateSecret.orValue(false)
+  message: "the API needs exactly one source of its token: write either tokenSecretRef or generateSecret: true"
 - fields: ["spec.webhooks[]"]
   rule: "!has(self.urgent) || self.?urgentSeverities.orValue([]).size() == 0"
   message: "urgent applies to every post, so it contradicts urgentSeverities: delete one of them"

@@ -3,24 +3,24 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use data_encoding::HEXLOWER;
-use sha2::{Digest, Sha256};
 use url::{Host, Position, Url};
 use warren_model::{
-    Affiliation, ClientsConfig, DomainSet, FirstAdminLink, Guests, OidcConfig, ProxyConfig, RoomClients, UnixMs,
-    UrgentPosts, Webhook,
+    Affiliation, ApiToken, ClientsConfig, DomainSet, FirstAdminLink, Guests, Heartbeat, OidcConfig, ProxyConfig,
+    RoomClients, UnixMs, UrgentPosts, Webhook,
 };
 
 use super::common::{domain, limits, networks};
+use super::tokens::TokenSource;
 use super::{accounts, notifications};
 use crate::bounded::Bounded;
-use crate::clients::{ClientsSpec, GroupAffiliation, GroupEntry, GuestsSpec, OidcSpec, ProxySpec, WebhookSpec};
-use crate::problem::{Findings, Reason, Resource};
+use crate::clients::{
+    ClientsSpec, GroupAffiliation, GroupEntry, GuestsSpec, HeartbeatSpec, OidcSpec, ProxySpec, WebhookSpec,
+};
+use crate::problem::{Findings, Reason};
 use crate::room::FederatedRoom;
 use crate::secrets::Secrets;
 use crate::service::MucService;
 
-/// A token is stored as an unsalted hash, so it must be too long to guess.
-const MIN_TOKEN_CHARS: usize = 16;
 const GROUP_NAME_REMEDY: &str = "write 1 to 256 bytes, without control characters or surrounding white space";
 
 /// Validates `spec.clients` of a service in the namespace `ns`.
@@ -206,7 +206,7 @@ fn is_valid_issuer(url: &Url) -> bool {
     is_secure && url.query().or(url.fragment()).or(url.password()).is_none() && url.username().is_empty()
 }
 
-/// Validates the groups, bookmark and webhooks of a room. `host` is the room's service.
+/// Validates the groups, bookmark, webhooks and HTTP API of a room. `host` is the room's service.
 pub(super) fn room(
     object: &FederatedRoom,
     host: Option<&MucService>,
@@ -223,6 +223,7 @@ pub(super) fn room(
             ("spec.bookmark", bookmark),
             ("spec.bookmarkForEverybody", bookmark_for_everybody),
             ("spec.webhooks", !spec.webhooks.is_empty()),
+            ("spec.api", spec.api.is_some()),
         ];
         for (field, _) in fields.into_iter().filter(|(_, given)| *given) {
             let message = "the field has no effect, because the service accepts no direct clients";
@@ -240,6 +241,9 @@ pub(super) fn room(
         bookmark: bookmark || bookmark_for_everybody,
         bookmark_for_everybody,
         webhooks: webhooks(object, host, secrets, finding),
+        api_token: TokenSource::of_api(object)
+            .and_then(|source| source.resolve(host, secrets, finding))
+            .map(|sha256| ApiToken { sha256 }),
     }
 }
 
@@ -283,12 +287,7 @@ fn webhooks(
             let remedy = "remove control characters and surrounding white space";
             finding.refuse(field("nick"), Reason::InvalidObject, format!("{given:?} is not a nickname"), remedy);
         }
-        let token = webhook_token(room, i, host, secrets, finding);
-        if token.as_deref().is_some_and(|token| !is_strong_token(token)) {
-            let message = format!("the token must have at least {MIN_TOKEN_CHARS} ASCII characters, and no spaces");
-            let remedy = "generate one with `openssl rand -hex 24`";
-            finding.refuse(field("tokenSecretRef.key"), Reason::InvalidObject, message, remedy);
-        }
+        let token = TokenSource::of_webhook(room, i).resolve(host, secrets, finding);
         // An error would stop a room that is in use, and its other severities with it.
         for (entry, severity) in spec.urgent_severities.iter().enumerate() {
             if let Err(message) = UrgentPosts::check_severity(severity) {
@@ -297,55 +296,20 @@ fn webhooks(
             }
         }
         let urgent = urgent_posts(&field("urgent"), spec, finding);
-        let (Some(nick), Some(token)) = (nick, token) else { continue };
-        let webhook = Webhook { nick: nick.as_str().into(), token_sha256: token_hash(&token), urgent };
+        let heartbeat = spec.heartbeat.as_ref().map(|spec| heartbeat(&field("heartbeat"), spec, finding));
+        let (Some(nick), Some(token_sha256)) = (nick, token) else { continue };
+        let webhook = Webhook { nick: nick.as_str().into(), token_sha256, urgent, heartbeat };
         webhooks.insert(spec.name.as_str().into(), webhook);
     }
     webhooks
 }
 
-pub(super) fn is_strong_token(token: &str) -> bool {
-    token.len() >= MIN_TOKEN_CHARS && token.bytes().all(|b| b.is_ascii_graphic())
-}
-
-pub(super) fn token_hash(token: &str) -> [u8; 32] {
-    Sha256::digest(token).into()
-}
-
-fn webhook_token(
-    room: &FederatedRoom,
-    index: usize,
-    host: Option<&MucService>,
-    secrets: &Secrets,
-    finding: &mut Findings,
-) -> Option<String> {
-    let spec = &room.spec.webhooks[index];
-    let ns = super::namespace(&room.metadata);
-    let reference = spec.token(super::name(&room.metadata));
-    let field = format!("spec.webhooks[{index}]");
-    let is_generated = spec.generate_secret == Some(true);
-    if is_generated == spec.token_secret_ref.is_some() {
-        let remedy = "write either tokenSecretRef or generateSecret: true";
-        finding.refuse(field, Reason::InvalidObject, "a webhook needs exactly one source of its token", remedy);
-        return None;
+fn heartbeat(field: &str, spec: &HeartbeatSpec, finding: &mut Findings) -> Heartbeat {
+    let default = Heartbeat::default();
+    Heartbeat {
+        alert: spec.alert.clone().unwrap_or(default.alert),
+        timeout: spec.timeout.check(&format!("{field}.timeout"), finding).unwrap_or(default.timeout),
     }
-    if !is_generated {
-        return secrets.resolve(ns, &format!("{field}.tokenSecretRef"), &reference, finding);
-    }
-    let field = format!("{field}.generateSecret");
-    if public_url(host?).is_none() {
-        let remedy = "set spec.clients.publicUrl in the MucService, or use tokenSecretRef";
-        finding.refuse(field, Reason::InvalidObject, "the webhook's URL is unknown", remedy);
-        return None;
-    }
-    if secrets.get(ns, &reference).is_none() {
-        let message = format!("there is no Secret {:?} with the key token", reference.name);
-        let remedy = "only the operator generates it; without one, create it or use tokenSecretRef";
-        finding.refuse(field, Reason::SecretNotFound, message, remedy).because =
-            Some(Resource::new("Secret", ns, reference.name));
-        return None;
-    }
-    secrets.resolve(ns, &field, &reference, finding)
 }
 
 /// Returns the base of a service's web addresses, without a final slash.

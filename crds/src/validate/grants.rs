@@ -4,7 +4,7 @@ use warren_model::DomainSet;
 use warren_model::grants::{Grants, RoomGrants, ServiceGrants, Source};
 
 use super::users::{Domains, admins, affiliations};
-use super::{accounts, clients, name, namespace, resource};
+use super::{accounts, clients, name, namespace, resource, tokens};
 use crate::problem::Findings;
 use crate::room::FederatedRoom;
 use crate::secrets::Secrets;
@@ -23,20 +23,20 @@ pub fn room_grants(room: &FederatedRoom, secrets: &Secrets, is_unread: impl Fn(&
     let spec = &room.spec;
     let password = spec.config.as_ref().and_then(|config| config.password_secret_ref.as_ref());
     let entries = spec.affiliations.as_ref().map(|listed| listed.entries.as_slice()).unwrap_or_default();
-    let webhooks = spec.webhooks.iter().map(|webhook| {
-        let hash = match read(&webhook.token(name(&room.metadata))) {
-            Source::Unread => Source::Unread,
-            Source::Present(token) if clients::is_strong_token(&token) => Source::Present(clients::token_hash(&token)),
-            _ => Source::Gone,
-        };
-        (webhook.name.as_str().into(), hash)
-    });
+    let hash = |reference: SecretKeyRef| match read(&reference) {
+        Source::Unread => Source::Unread,
+        Source::Present(token) if tokens::is_strong(&token) => Source::Present(tokens::hash(&token)),
+        _ => Source::Gone,
+    };
+    let room_name = name(&room.metadata);
+    let webhooks = spec.webhooks.iter().map(|webhook| (webhook.name.as_str().into(), hash(webhook.token(room_name))));
     Grants::Room(RoomGrants {
         password: password.map_or(Source::Gone, read),
         affiliations: Some(affiliations(entries, &Domains::default(), &mut findings())),
         groups: clients::groups(&spec.groups, &mut findings()),
         open_to: clients::open_to("", &spec.open_to, &mut findings()),
         webhooks: webhooks.collect(),
+        api_token: spec.api.as_ref().map_or(Source::Gone, |api| hash(api.token(room_name))),
     })
 }
 

@@ -89,6 +89,7 @@ impl Handler for Pod {
             connected: true,
             connection_error: String::new(),
             undeclared_owners: None,
+            paging: None,
             exceeds_permission: false,
             shard: Shard(0),
         };

@@ -82,6 +82,7 @@ fn observe(item: &Item, state: Option<PeeringStatus>, now: i64) -> Observed<'_> 
         connected: false,
         connection_error: String::new(),
         undeclared_owners: None,
+        paging: None,
         exceeds_permission: false,
         shard: Shard(0),
     };

@@ -219,6 +219,22 @@ pub struct ObjectReport {
     /// Rooms only: the service no longer allows the room's namespace to declare the applied version.
     #[prost(bool, tag = "10")]
     pub exceeds_permission: bool,
+    /// Rooms only. Absent while the room is not loaded.
+    #[prost(message, optional, tag = "11")]
+    pub paging: ::core::option::Option<Paging>,
+}
+/// Whom a room can page, and which of its heartbeats are missing.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Paging {
+    /// Absent if no webhook of the room can page, or while the number is unknown.
+    #[prost(uint32, optional, tag = "1")]
+    pub pageable: ::core::option::Option<u32>,
+    /// The name of the person on call.
+    #[prost(string, optional, tag = "2")]
+    pub on_call: ::core::option::Option<::prost::alloc::string::String>,
+    /// The names of the webhooks.
+    #[prost(string, repeated, tag = "3")]
+    pub missing_heartbeats: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
 }
 /// The owners of a room that its declaration does not list.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

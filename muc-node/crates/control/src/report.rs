@@ -3,7 +3,7 @@
 use std::fmt;
 
 use jid::BareJid;
-use warren_model::{Direction, Generation, ObjectName, PeeringStatus, Shard};
+use warren_model::{Direction, Generation, ObjectName, PagingStatus, PeeringStatus, Shard};
 
 use crate::registry::{Applied, Refused};
 
@@ -98,6 +98,8 @@ pub struct ObjectReport {
     pub undeclared_owners: Option<UndeclaredOwners>,
     /// Rooms only: the service no longer allows the room's namespace to declare the applied version.
     pub exceeds_permission: bool,
+    /// Rooms only. `None` while the room is not loaded.
+    pub paging: Option<PagingStatus>,
 }
 
 /// The room owners that the room's `FederatedRoom` resource does not list. One example is a user who created the room

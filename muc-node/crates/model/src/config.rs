@@ -13,8 +13,8 @@ mod service;
 mod urgent;
 
 pub use clients::{
-    ClientLimits, ClientsConfig, CreatedWebhook, DeclaredAccount, FirstAdminLink, Guests, OidcConfig, ProxyConfig,
-    RoomClients, ScramCredentials, ScramKeys, Webhook,
+    ApiToken, ClientLimits, ClientsConfig, CreatedWebhook, DeclaredAccount, FirstAdminLink, Guests, Heartbeat,
+    OidcConfig, ProxyConfig, RoomClients, ScramCredentials, ScramKeys, Webhook,
 };
 pub use equal_sites::{EqualSite, EqualSites};
 pub use federation::{FederationConfig, OutagePolicy, RemoteMembers, Uplink};

@@ -9,7 +9,7 @@ use std::fmt;
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
-use crate::{Affiliation, Body, DeclaredAccount, DomainSet, RoomConfig, ServiceConfig};
+use crate::{Affiliation, ApiToken, Body, DeclaredAccount, DomainSet, RoomConfig, ServiceConfig};
 
 /// Marks the password of a room whose own password is gone.
 const LOCK_PREFIX: &str = "locked-";
@@ -77,6 +77,8 @@ pub struct RoomGrants {
     pub open_to: DomainSet,
     /// The SHA-256 hash of each webhook's token, by the webhook's name.
     pub webhooks: BTreeMap<Box<str>, Source<[u8; 32]>>,
+    /// The SHA-256 hash of the token of the room's HTTP API.
+    pub api_token: Source<[u8; 32]>,
 }
 
 impl Grants {
@@ -89,11 +91,12 @@ impl Grants {
             groups: BTreeMap::new(),
             open_to: DomainSet::default(),
             webhooks: BTreeMap::new(),
+            api_token: Source::Gone,
         })
     }
 
     /// Removes from `body` the access that is no longer granted, and replaces changed credentials. It adds no account,
-    /// member or webhook, and lifts no ban. A room whose password is gone gets one that is made of `random`.
+    /// member, webhook or token, and lifts no ban. A room whose password is gone gets one that is made of `random`.
     pub fn restrict(&self, body: &mut Body, random: u128) {
         match (self, body) {
             (Self::Service(grants), Body::Service(service)) => grants.restrict(service),
@@ -160,6 +163,11 @@ impl RoomGrants {
             }
             Some(Source::Gone) | None => false,
         });
+        config.clients.api_token = config.clients.api_token.and_then(|stored| match self.api_token {
+            Source::Unread => Some(stored),
+            Source::Present(sha256) => Some(ApiToken { sha256 }),
+            Source::Gone => None,
+        });
     }
 }
 
@@ -198,6 +206,7 @@ mod tests {
             groups: BTreeMap::new(),
             open_to: DomainSet(["a.lit".into(), "b.fleet.lit".into(), "new.lit".into()].into()),
             webhooks: BTreeMap::new(),
+            api_token: Source::Gone,
         };
         config.clients.open_to = DomainSet(["a.lit".into(), "*.fleet.lit".into(), "gone.lit".into()].into());
         grants.restrict(&mut config, 1);

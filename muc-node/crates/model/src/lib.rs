@@ -27,6 +27,7 @@ mod link;
 pub mod network;
 pub mod notification;
 pub mod object;
+mod paging;
 pub mod peer;
 pub mod people;
 pub mod push;
@@ -45,12 +46,12 @@ pub use blocking::{Blocklist, Blocklists};
 pub use client_rooms::ClientRooms;
 pub use cluster::{Assignment, Claim, ClusterView, NodeRow, NodeState, Owner};
 pub use config::{
-    Affiliation, Anonymity, BookmarkFor, ClientLimits, ClientsConfig, ComponentConfig, Contacts, CreatedWebhook,
-    DeclaredAccount, EqualSite, EqualSites, FederationConfig, FilesConfig, FirstAdminLink, Guests, Hat, History,
-    NotificationsConfig, NtfyConfig, OidcConfig, OutagePolicy, OwnersConfig, PeerFiles, PrivateMessages, ProxyConfig,
-    RemoteMembers, Retention, RoomClients, RoomConfig, RoomCreation, S2sConfig, ScramCredentials, ScramKeys,
-    ServiceConfig, ServiceTimers, Staff, Transport, Uplink, UrgentPolicy, UrgentPosts, UrgentSenders, UserCreated,
-    Webhook,
+    Affiliation, Anonymity, ApiToken, BookmarkFor, ClientLimits, ClientsConfig, ComponentConfig, Contacts,
+    CreatedWebhook, DeclaredAccount, EqualSite, EqualSites, FederationConfig, FilesConfig, FirstAdminLink, Guests, Hat,
+    Heartbeat, History, NotificationsConfig, NtfyConfig, OidcConfig, OutagePolicy, OwnersConfig, PeerFiles,
+    PrivateMessages, ProxyConfig, RemoteMembers, Retention, RoomClients, RoomConfig, RoomCreation, S2sConfig,
+    ScramCredentials, ScramKeys, ServiceConfig, ServiceTimers, Staff, Transport, Uplink, UrgentPolicy, UrgentPosts,
+    UrgentSenders, UserCreated, Webhook,
 };
 pub use defaults::Unset;
 pub use groups::{GUEST_PREFIX, Group, Groups};
@@ -61,6 +62,7 @@ pub use network::IpNetwork;
 pub use object::{
     Address, Body, BodySummary, ClientRoom, ClientSettings, Kind as ObjectKind, Object, ObjectName, ObjectSummary,
 };
+pub use paging::PagingStatus;
 pub use peer::{
     AuthMethod, Endpoint, FlavourHint, LinkProfile, NamedStandby, Pairing, PairingPolicy, PairingRole, PeerConfig,
     PeerRooms, PeerStreams, PeerTimers, RemoteKick, RemoteModeration, RemotePolicy, SavedIdentity, StandbyRole, Vouch,

@@ -12,8 +12,8 @@ use smallvec::SmallVec;
 use warren_federation::{PeeringHealth, Shares};
 use warren_model::archive_order::ArchiveOrder;
 use warren_model::{
-    Affiliation, Direction, Epoch, Generation, LogKind, Now, PeeringStatus, Role, RoomConfig, RoomId, RoomRows, Seq,
-    Undelivered, UnixMs,
+    Affiliation, Direction, Epoch, Generation, LogKind, Now, PagingStatus, PeeringStatus, Role, RoomConfig, RoomId,
+    RoomRows, Seq, Undelivered, UnixMs,
 };
 use warren_xmpp::broadcast::{Audience, Output, Variants};
 use warren_xmpp::{Condition, ErrorType, Stanza};
@@ -339,6 +339,16 @@ impl Room {
     /// The room's owners, except those that its FederatedRoom resource lists as owners.
     pub fn undeclared_owners(&self) -> impl Iterator<Item = &BareJid> {
         self.affiliations.iter().filter(|row| row.value == Affiliation::Owner && !row.managed).map(|row| &row.jid)
+    }
+
+    /// Whom the room can page, and which of its heartbeats are missing.
+    pub fn paging_status(&self) -> PagingStatus {
+        let pageable = None;
+
+        let on_call = None;
+
+        let missing_heartbeats = Vec::new();
+        PagingStatus { pageable, on_call, missing_heartbeats }
     }
 
     /// Whether the room has already applied this generation and configuration of the FederatedRoom `uid`, or a later

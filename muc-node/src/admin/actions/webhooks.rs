@@ -46,7 +46,12 @@ pub(crate) async fn create(
         (all, true) => all.then_some(UrgentPosts::All),
     };
     let (token, token_sha256) = new_webhook_token()?;
-    in_room(context, room, calls::add_webhook(name, Webhook { nick: nick.into(), token_sha256, urgent })).await?;
+    in_room(
+        context,
+        room,
+        calls::add_webhook(name, Webhook { nick: nick.into(), token_sha256, urgent, heartbeat: None }),
+    )
+    .await?;
     out.send(Reply::Secret(Secret(warren_web::webhook::url(&base, room, name, token.expose())))).await;
     Ok(format!("Created the webhook {name} for {room}. Its URL cannot be shown again."))
 }

@@ -8,10 +8,10 @@ use super::world::*;
 const MUC: &str = "<x xmlns='http://jabber.org/protocol/muc'/>";
 
 fn with_webhook(mut config: RoomConfig) -> RoomConfig {
-    config
-        .clients
-        .webhooks
-        .insert("alerts".into(), Webhook { nick: "Alertmanager".into(), token_sha256: [0; 32], urgent: None });
+    config.clients.webhooks.insert(
+        "alerts".into(),
+        Webhook { nick: "Alertmanager".into(), token_sha256: [0; 32], urgent: None, heartbeat: None },
+    );
     config
 }
 

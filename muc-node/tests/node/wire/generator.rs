@@ -171,6 +171,11 @@ impl<'a> Generator<'a> {
             undeclared_owners: self
                 .bool()
                 .then(|| UndeclaredOwners { count: self.u32(), listed: self.vec(Self::text) }),
+            paging: self.option(|d| warren_model::PagingStatus {
+                pageable: d.option(Self::u32),
+                on_call: d.option(Self::text),
+                missing_heartbeats: d.vec(Self::text),
+            }),
             shard: self.shard(),
         }
     }

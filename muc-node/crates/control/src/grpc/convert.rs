@@ -1,7 +1,7 @@
 //! Conversions between protobuf messages and plain types. A message either converts completely or is rejected as
 //! malformed.
 
-use warren_model::{Direction, Generation, Object, ObjectKind, ObjectName, PeeringStatus, Shard};
+use warren_model::{Direction, Generation, Object, ObjectKind, ObjectName, PagingStatus, PeeringStatus, Shard};
 
 use super::{CHUNK_BYTES, proto};
 use crate::{Applied, ApplyOutcome, ObjectReport, PeeringReport, Refusal, UndeclaredOwners};
@@ -157,6 +157,11 @@ impl From<&ObjectReport> for proto::ObjectReport {
                 .undeclared_owners
                 .clone()
                 .map(|UndeclaredOwners { count, listed }| proto::UndeclaredOwners { count, listed }),
+            paging: report.paging.clone().map(|PagingStatus { pageable, on_call, missing_heartbeats }| proto::Paging {
+                pageable,
+                on_call,
+                missing_heartbeats,
+            }),
         }
     }
 }
@@ -199,6 +204,11 @@ impl TryFrom<proto::ObjectReport> for ObjectReport {
             undeclared_owners: report
                 .undeclared_owners
                 .map(|proto::UndeclaredOwners { count, listed }| UndeclaredOwners { count, listed }),
+            paging: report.paging.map(|proto::Paging { pageable, on_call, missing_heartbeats }| PagingStatus {
+                pageable,
+                on_call,
+                missing_heartbeats,
+            }),
         })
     }
 }
@@ -286,6 +296,11 @@ mod tests {
             shard: Shard(4095),
             exceeds_permission: true,
             undeclared_owners: Some(UndeclaredOwners { count: 21, listed: vec!["alice@wonderland.lit".to_owned()] }),
+            paging: Some(PagingStatus {
+                pageable: Some(0),
+                on_call: Some("Tina".to_owned()),
+                missing_heartbeats: vec!["alerts".to_owned()],
+            }),
         };
         assert_eq!(ObjectReport::try_from(proto::ObjectReport::from(&report)), Ok(report));
     }

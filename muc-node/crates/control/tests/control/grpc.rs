@@ -57,6 +57,7 @@ impl Handler for Node {
             connected: false,
             connection_error: String::new(),
             undeclared_owners: None,
+            paging: None,
             exceeds_permission: false,
             shard: o.address.shard(),
         });

@@ -301,12 +301,32 @@ pub struct RoomClients {
     pub bookmark_for_everybody: bool,
     /// The room's webhooks, by name.
     pub webhooks: BTreeMap<Box<str>, Webhook>,
+    /// The token of the room's HTTP API. Without it, the API is off for this room.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub api_token: Option<ApiToken>,
 }
 
 impl RoomClients {
     /// Whether the room uses none of these settings.
     pub fn is_empty(&self) -> bool {
-        self.open_to.is_empty() && self.groups.is_empty() && !self.bookmark && self.webhooks.is_empty()
+        self.open_to.is_empty()
+            && self.groups.is_empty()
+            && !self.bookmark
+            && self.webhooks.is_empty()
+            && self.api_token.is_none()
+    }
+}
+
+/// The bearer token with which a team reads its room over HTTP, and sets who is on call.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiToken {
+    /// The SHA-256 hash of the token.
+    pub sha256: [u8; 32],
+}
+
+impl fmt::Debug for ApiToken {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        Redacted.fmt(f)
     }
 }
 
@@ -320,6 +340,24 @@ pub struct Webhook {
     /// The posts that are urgent, if any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub urgent: Option<UrgentPosts>,
+    /// The alert that the sender repeats to show that it is alive, if the webhook expects one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub heartbeat: Option<Heartbeat>,
+}
+
+/// An alert that always fires, so that its absence shows a failure of the sender.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Heartbeat {
+    /// The value of the alert's `alertname` label.
+    pub alert: String,
+    /// The time without the alert after which the heartbeat is missing.
+    pub timeout: Duration,
+}
+
+impl Default for Heartbeat {
+    fn default() -> Self {
+        Self { alert: "Watchdog".to_owned(), timeout: Duration::from_mins(2) }
+    }
 }
 
 /// A webhook that an administrator has created, and that no FederatedRoom declares. Its room stores it.
@@ -338,6 +376,7 @@ impl fmt::Debug for Webhook {
             .field("nick", &self.nick)
             .field("token_sha256", &Redacted)
             .field("urgent", &self.urgent)
+            .field("heartbeat", &self.heartbeat)
             .finish()
     }
 }

@@ -138,6 +138,7 @@ fn local_report(
         shard: object.address.shard(),
         undeclared_owners: room.and_then(|room| undeclared_owners(room, object)),
         exceeds_permission: registry.exceeds_permission(object),
+        paging: room.map(Room::paging_status),
     }
 }
 

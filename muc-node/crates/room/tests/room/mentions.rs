@@ -42,7 +42,10 @@ fn people(sites: &[(&str, &str, &str)]) -> Arc<People> {
 fn room(anonymity: Anonymity) -> RoomHarness {
     let members = MEMBERS.map(|(name, _)| (format!("{name}@hq.lit").parse().unwrap(), Affiliation::Member));
     let mut config = RoomConfig { anonymity, affiliations: members.into(), ..RoomConfig::default() };
-    config.clients.webhooks.insert("ci".into(), Webhook { nick: "CI".into(), token_sha256: [0; 32], urgent: None });
+    config
+        .clients
+        .webhooks
+        .insert("ci".into(), Webhook { nick: "CI".into(), token_sha256: [0; 32], urgent: None, heartbeat: None });
     let people = people(&[("hq.lit", "olga", "Helga Berg"), ("ship.lit", "bob", "")]);
     let site = Site { home_domains: ["hq.lit".into()].into(), people, ..site("rooms.lit", []) };
     let mut room = RoomHarness::new(ROOM, config, site);

@@ -55,7 +55,10 @@ fn config() -> RoomConfig {
     let affiliations = [(account("alice"), Affiliation::Owner), (account("mia"), Affiliation::Member)].into();
     let mut config = RoomConfig { anonymity: Anonymity::NonAnonymous, affiliations, ..RoomConfig::default() };
     for (name, urgent) in [("ci", None), ("siren", Some(UrgentPosts::All))] {
-        config.clients.webhooks.insert(name.into(), Webhook { nick: name.into(), token_sha256: [0; 32], urgent });
+        config
+            .clients
+            .webhooks
+            .insert(name.into(), Webhook { nick: name.into(), token_sha256: [0; 32], urgent, heartbeat: None });
     }
     config
 }

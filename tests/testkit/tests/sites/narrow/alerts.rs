@@ -71,7 +71,12 @@ impl List {
 impl Alerts {
     pub fn adapt(&self, config: &mut RoomConfig) {
         if !self.watches.is_empty() {
-            let webhook = Webhook { nick: "Alerts".into(), token_sha256: [0; 32], urgent: Some(UrgentPosts::All) };
+            let webhook = Webhook {
+                nick: "Alerts".into(),
+                token_sha256: [0; 32],
+                urgent: Some(UrgentPosts::All),
+                heartbeat: None,
+            };
             config.clients.webhooks.insert(WEBHOOK.into(), webhook);
         }
     }

@@ -9,7 +9,8 @@ use super::*;
 fn with_webhook(options: Options) -> Sites {
     let mut fleet = Sites::hub_and_ships(options);
     let mut config = fleet.rooms[A].room.config().clone();
-    let webhook = Webhook { nick: "Alerts".into(), token_sha256: [0; 32], urgent: Some(UrgentPosts::All) };
+    let webhook =
+        Webhook { nick: "Alerts".into(), token_sha256: [0; 32], urgent: Some(UrgentPosts::All), heartbeat: None };
     config.clients.webhooks.insert("alerts".into(), webhook);
     fleet.act(A, |room| room.declare(config));
     fleet

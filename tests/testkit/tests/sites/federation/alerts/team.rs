@@ -114,7 +114,8 @@ impl Team {
             federation: Some(federation),
             ..RoomConfig::default()
         };
-        let webhook = Webhook { nick: "Alerts".into(), token_sha256: [0; 32], urgent: Some(UrgentPosts::All) };
+        let webhook =
+            Webhook { nick: "Alerts".into(), token_sha256: [0; 32], urgent: Some(UrgentPosts::All), heartbeat: None };
         config.clients.webhooks.insert("alerts".into(), webhook);
         self.apply(site, service, peers, vec![(room(site), config)]);
         self.read_accounts(site);
