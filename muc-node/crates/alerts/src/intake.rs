@@ -172,6 +172,7 @@ impl Intake {
     }
 
     fn enqueue(&mut self, serial: u64, mut queued: Queued) {
+        queued.entries.shrink_to_fit();
         let lane = self.lanes.entry((queued.is_urgent, queued.source.author.source())).or_default();
         if !lane.serials.is_empty() {
             queued.text = None;
@@ -309,7 +310,7 @@ fn combine(queued: Vec<Queued>) -> Option<Batch> {
         text: first.text.clone(),
         pages: false,
         scope: first.scope,
-        entries: Vec::new(),
+        entries: Vec::with_capacity(queued.iter().map(|item| item.entries.len()).sum()),
     };
     let mut summary = Summary::default();
     for mut item in queued {
@@ -326,7 +327,8 @@ fn combine(queued: Vec<Queued>) -> Option<Batch> {
         batch.scope = (summary.paging + summary.quiet > 0).then(|| message.into());
     }
     batch.pages = summary.paging > 0;
-    batch.entries.sort_by_key(|entry| (!entry.is_critical(), !matches!(entry, Entry::Fired(_))));
+    // Unlike `sort_by_key`, this needs no second copy of the entries.
+    batch.entries.sort_by_cached_key(|entry| (!entry.is_critical(), !matches!(entry, Entry::Fired(_))));
     Some(batch)
 }
 

@@ -17,4 +17,4 @@ pub use intake::{Batch, Doubt, Intake, IntakeFact, IntakeKey, Names, Posted, Que
 pub use listing::{Acknowledger, Counts, Listing, Row, State, title};
 pub use notification::{Notification, Report, Status};
 pub use schedule::{Attempt, Schedule};
-pub use set::{Alert, Arrival, Fact, Key, MarkKey, Origin, Series, SeriesState, Set};
+pub use set::{Alert, Arrival, Fact, Key, Loss, MarkKey, Origin, Series, SeriesState, Set};

@@ -11,8 +11,10 @@ mod scopes;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use litemap::LiteMap;
 use warren_model::UnixMs;
 
+pub use self::bounds::Loss;
 use self::bounds::{Class, Loads};
 pub use self::facts::{Alert, Arrival, Fact, Key, MarkKey, Origin, Series, SeriesState};
 use crate::{Counts, Details, End, Entry, Firing, Id, Kind, Mark, Scope, State};
@@ -50,7 +52,7 @@ pub struct Set {
 
     changed: BTreeSet<Key>,
     silenced: Vec<Id>,
-    dropped: usize,
+    losses: BTreeSet<Loss>,
 }
 
 impl Set {
@@ -110,8 +112,8 @@ impl Set {
         let mut alert = self.alerts.get(&id).cloned().unwrap_or_else(|| Alert {
             details: details.clone(),
             pages,
-            origins: BTreeMap::new(),
-            scopes: BTreeMap::from([(id, UnixMs(0))]),
+            origins: LiteMap::with_capacity(1),
+            scopes: LiteMap::from_iter([(id, UnixMs(0))]),
             arrival,
         });
         // A correction does not make an urgent message younger.
@@ -121,7 +123,7 @@ impl Set {
         alert.arrival =
             Arrival { at: alert.arrival.at.max(arrival.at), position: alert.arrival.position.min(arrival.position) };
         let origin = Origin { source, key, domain: details.author.jid.domain().to_string() };
-        alert.origins.insert(series, Box::new(origin));
+        alert.origins.insert(series, origin);
         let webhook = (details.kind == Kind::Alert).then_some(source);
         let joined = group.into_iter().chain(webhook).map(|scope| (scope, details.version));
         for (scope, version) in joined.chain(message.map(|scope| (scope, UnixMs(0)))) {
@@ -227,7 +229,7 @@ impl Set {
     /// The sites on which the alert is still firing.
     pub fn firing_origins<'a>(&'a self, id: Id, alert: &'a Alert) -> impl Iterator<Item = &'a Origin> {
         let is_firing = move |series: &Id| self.series.get(series).and_then(Series::alert) == Some(id);
-        alert.origins.iter().filter(move |(series, _)| is_firing(series)).map(|(_, origin)| &**origin)
+        alert.origins.iter().filter(move |(series, _)| is_firing(series)).map(|(_, origin)| origin)
     }
 
     /// An open or recently ended alert.

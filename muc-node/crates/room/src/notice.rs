@@ -77,6 +77,8 @@ pub(crate) enum NoticeKind {
     GuestLinkClosed,
     /// A service administrator has entered or read a private room without being a member.
     Administrator,
+    /// The list of alerts has become incomplete.
+    AlertsLost,
 }
 
 impl NoticeKind {
@@ -106,6 +108,7 @@ impl NoticeKind {
             Self::StillMember => "still-member",
             Self::GuestLinkClosed => "guest-link-closed",
             Self::Administrator => "administrator",
+            Self::AlertsLost => "alerts-lost",
         }
     }
 }

@@ -19,6 +19,15 @@ const MAX_MARKS: usize = 50_000;
 /// A set is pruned when it exceeds a bound by this much, so that the work is spread over many entries.
 const SLACK: usize = 2000;
 
+/// Why a set has given up an open alert, or a mark on one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Loss {
+    /// Nobody has reported the alert for [`Set::MAX_AGE`].
+    Unheard,
+    /// The set has reached a bound.
+    Full,
+}
+
 /// The classes share no bound, so that neither warnings nor people can displace a critical alert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Class {
@@ -90,7 +99,7 @@ impl Set {
         if self.loads.total(class) < max {
             return true;
         }
-        self.dropped += 1;
+        self.losses.insert(Loss::Full);
         let Some((_, busiest)) = self.loads.sources(class).max().filter(|_| class == Class::Message) else {
             return false;
         };
@@ -121,7 +130,7 @@ impl Set {
         let (open, ended): (Vec<_>, Vec<_>) =
             self.alerts.iter().map(|(id, alert)| (alert.arrival.at, *id)).partition(|(_, id)| is_open(*id));
         let unheard: Vec<_> = excess(open, before, usize::MAX).collect();
-        self.dropped += unheard.len();
+        self.losses.extend(unheard.first().map(|_| Loss::Unheard));
         let ended_before = max_age.map_or(before, |age| before.max(now.minus(age)));
         for id in excess(ended, ended_before, MAX_ENDED_ALERTS).chain(unheard) {
             self.forget(id);
@@ -144,14 +153,14 @@ impl Set {
             let Some((mark, _)) = self.marks.remove(&key) else { continue };
             self.changed.insert(Key::Mark(key));
             for (id, _) in self.members(mark.scope).collect::<Vec<_>>() {
-                self.dropped += usize::from(self.state(id) != Some(State::Resolved));
+                self.losses.extend((self.state(id) != Some(State::Resolved)).then_some(Loss::Full));
                 self.refresh(id);
             }
         }
     }
 
-    /// Whether a bound has cost an open alert, or a mark on one, since the last call.
-    pub fn take_overflow(&mut self) -> bool {
-        std::mem::take(&mut self.dropped) > 0
+    /// The losses since the last call.
+    pub fn take_losses(&mut self) -> BTreeSet<Loss> {
+        std::mem::take(&mut self.losses)
     }
 }

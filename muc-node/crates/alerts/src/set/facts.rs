@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use serde::{Deserialize, Serialize};
+use litemap::LiteMap;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use warren_model::{Seq, UnixMs};
 
 use crate::{Details, Id, Mark, MarkKind, Scope};
@@ -17,17 +18,19 @@ pub struct Arrival {
     pub position: Seq,
 }
 
-/// The merged [`crate::Firing`]s with one id.
+/// The merged [`crate::Firing`]s with one id. Its maps are sorted vectors, because a tree allocates space for eleven values.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alert {
     /// The newest description.
     pub details: Details,
     /// Whether any entry has called it critical.
     pub pages: bool,
-    /// Who has fired it, by the id of the series. A map allocates space for eleven values, so they are boxed.
-    pub origins: BTreeMap<Id, Box<Origin>>,
+    /// Who has fired it, by the id of the series.
+    #[serde(serialize_with = "write_map", deserialize_with = "read_map")]
+    pub origins: LiteMap<Id, Origin>,
     /// The version at which it has joined each scope.
-    pub scopes: BTreeMap<Id, UnixMs>,
+    #[serde(serialize_with = "write_map", deserialize_with = "read_map")]
+    pub scopes: LiteMap<Id, UnixMs>,
     /// The time of its last entry, and the position of its first.
     pub arrival: Arrival,
 }
@@ -37,6 +40,14 @@ impl Alert {
     pub fn scopes(&self) -> impl Iterator<Item = Scope> {
         self.scopes.iter().map(|(id, first)| Scope { id: *id, until: *first })
     }
+}
+
+fn write_map<V: Serialize, S: Serializer>(map: &LiteMap<Id, V>, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.collect_map(map.iter())
+}
+
+fn read_map<'de, V: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Result<LiteMap<Id, V>, D::Error> {
+    Ok(BTreeMap::deserialize(deserializer)?.into_iter().collect())
 }
 
 /// An author who has fired an alert.

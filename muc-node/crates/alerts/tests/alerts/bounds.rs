@@ -50,10 +50,10 @@ fn flood_of_urgent_messages_displaces_only_the_oldest_of_its_author() {
     for time in 2..=1000 {
         fire(&mut set, time, person("bob", 0), MESSAGE);
     }
-    assert!(!set.take_overflow());
+    assert!(set.take_losses().is_empty());
     fire(&mut set, 1001, person("bob", 0), MESSAGE);
     fire(&mut set, 1002, person("cy", 0), MESSAGE);
-    assert!(set.take_overflow());
+    assert_eq!(set.take_losses(), [warren_alerts::Loss::Full].into());
     assert_eq!((0..=1002).filter(|id| set.state(Id(*id)) != Some(State::Paging)).collect::<Vec<_>>(), [2, 3]);
     assert_eq!(set.take_silenced(), [Id(2), Id(3)]);
 }
@@ -75,5 +75,5 @@ fn marks_on_ended_alerts_go_first_at_the_bound() {
     let marks = set.take_changes().into_iter().filter(|key| matches!(key, Key::Mark(_)) && set.fact(*key).is_some());
     assert_eq!(marks.count(), 50_000);
     assert_eq!(set.state(Id(0)), Some(State::Acknowledged));
-    assert!(!set.is_oversized() && !set.take_overflow());
+    assert!(!set.is_oversized() && set.take_losses().is_empty());
 }

@@ -5,6 +5,7 @@
 
 mod holds;
 mod list;
+mod losses;
 mod messages;
 mod names;
 pub(crate) mod overtaking;
@@ -26,13 +27,14 @@ use warren_xmpp::{Content, ns};
 
 use self::holds::Holds;
 pub(super) use self::list::{FEATURE, list_for_administrator};
+use self::losses::Losses;
 use self::messages::Messages;
 pub use self::records::erased_alert_rows;
 use self::scrub::Scrub;
 pub(crate) use self::scrub::on_page;
 pub(crate) use self::stamps::needs_no_voice;
 pub(super) use self::stamps::{stamp, urgent_stamp};
-pub(super) use self::wire::{continuation, is_firing, to_contents, without_stamps};
+pub(super) use self::wire::{continuation, is_firing, only_ends, to_contents, without_stamps};
 pub(crate) use self::wire::{ends_pages, has_marks, is_from_webhook, paging_ids};
 use super::urgent::is_guest_of_any_site;
 use super::webhook;
@@ -54,6 +56,7 @@ pub(crate) struct Alerts {
     schedule: Schedule,
     messages: Messages,
     holds: Holds,
+    losses: Losses,
     scrub: Option<Scrub>,
     /// The alerts whose pages have started or stopped since their records were written.
     rescheduled: BTreeSet<Id>,
@@ -251,9 +254,6 @@ pub(crate) fn settle(room: &mut Room) {
         alerts.set.prune(view.info.site().expiry_time(view.now.wall), view.info.config().retention.max_age);
         alerts.messages.prune(&alerts.set);
     }
-    if alerts.set.take_overflow() {
-        outbox.push(Effect::LimitExceeded("openAlerts"));
-    }
     for id in alerts.set.take_silenced().into_iter().filter(|_| !never_stops) {
         // A withdrawal in the same input may have followed.
         if alerts.set.state(id) != Some(State::Paging) && alerts.schedule.stop(id) {
@@ -262,6 +262,7 @@ pub(crate) fn settle(room: &mut Room) {
     }
     alerts.start_pages(released, view);
     alerts.save(is_pruning, outbox);
+    losses::announce(room);
 }
 
 /// Whether the room must run while nobody is in it, because it pages, reports alerts or deletes some.

@@ -489,6 +489,7 @@ pub(super) fn tombstone_message(
     let unnamed_ends: Vec<_> =
         ends.filter(|(end, _)| end.row.seq != message.row.seq).map(|(end, _)| info.id_of(&end.row)).collect();
     for (version, mut updated) in removed {
+        super::webhook::repeat_ends(room, &version);
         updated.retracted = Some(tombstone.clone().into());
         if is_hidden {
             keep_text_for_now(room, version.row.seq, &mut updated);

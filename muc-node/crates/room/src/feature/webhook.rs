@@ -16,7 +16,7 @@ use crate::command::{Error, Impact, Post, PostOutcome};
 use crate::confusables::{is_visible, skeletons};
 use crate::payload::Payload;
 use crate::room::Room;
-use crate::state::{Nick, Occupants, RoomInfo};
+use crate::state::{DecodedRow, Nick, Occupants, RoomInfo};
 
 /// The start of a webhook's localpart. No account's name contains `#`.
 const LOCALPART_PREFIX: &str = "webhook#";
@@ -154,6 +154,19 @@ pub(crate) fn log_due_alerts(room: &mut Room) {
             send(room, &format!("{}+{count}", batch.id), content, &author, &nick);
         }
         send_text(room, parts, &if batch.pages { urgent::with_header(&shown) } else { shown }, &author, &nick);
+    }
+}
+
+/// Logs the ends of alerts in a message of the room's own webhook again, because that message is being removed. A site
+/// that has yet to get it would otherwise page for ever.
+pub(super) fn repeat_ends(room: &mut Room, removed: &DecodedRow) {
+    if let (Payload::Message(message), Some(author), None) = (&removed.payload, &removed.row.jid, &removed.row.ingress)
+        && has_webhook_address(author)
+        && let Ok(content) = Content::parse(&message.content)
+        && let ends = alert::only_ends(&content)
+        && !ends.is_empty()
+    {
+        send(room, &format!("ends-{}", room.info.id_of(&removed.row)), ends, author, &Nick::from(&*removed.row.nick));
     }
 }
 

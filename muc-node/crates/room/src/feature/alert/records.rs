@@ -34,8 +34,6 @@ fn to_row(key: String, record: Option<Record>) -> Row {
     let mut body = Vec::new();
     // Serialising plain data into a `Vec` cannot fail.
     let _ = ciborium::into_writer(&record, &mut body);
-    // One notification can write tens of thousands of records.
-    body.shrink_to_fit();
     // One input can write tens of thousands of records.
     body.shrink_to_fit();
     Row::Record(RecordRow { key: key.into(), body })
@@ -85,7 +83,7 @@ impl Alerts {
                 Ok(Record::Message(message)) => messages.push(message),
                 Ok(Record::Delivered(time)) => alerts.delivered = time,
                 Ok(Record::Scrub(scrub)) => alerts.scrub = Some(scrub),
-                Err(_) => {}
+                Err(_) => alerts.losses.has_damaged_record = true,
             }
         }
         let set = Set::restore(facts);

@@ -60,6 +60,10 @@ pub(in crate::feature) fn without_stamps(content: &Content) -> Content {
     if content.has_ns(NS) { content.filter(|child| child.ns != NS) } else { content.clone() }
 }
 
+pub(in crate::feature) fn only_ends(content: &Content) -> Content {
+    content.filter(|child| child.is("resolved", NS))
+}
+
 /// A webhook's message without the entries that fire `alerts`. `None` if it has none.
 pub(super) fn without_firings(content: &Content, alerts: &BTreeSet<Id>) -> Option<Content> {
     let firing = content.find("firing", NS)?;

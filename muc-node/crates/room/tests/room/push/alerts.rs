@@ -209,12 +209,26 @@ fn alert_is_forgotten_thirty_days_after_its_last_report() {
     room.advance(29 * DAY);
     report(&mut room, warning("lasting"));
     assert_eq!(list(&mut room).states(), "silenced paging, lasting acknowledged");
+    assert!(!room.log_contains("alerts-lost"));
     room.advance(2 * DAY);
     assert_eq!(list(&mut room).states(), "lasting acknowledged");
+    assert!(room.log_contains("alerts-lost") && room.log_contains("nobody has reported them for 30 days"));
     assert_eq!(pages(&room.advance(30 * DAY)), "");
     let alert_records = |keys: Vec<Box<str>>| keys.into_iter().filter(|key| key.starts_with("alert")).count();
     assert!(alert_records(room.record_keys()) <= alert_records(records) + 1, "{:?}", room.record_keys());
     assert!(!is_awake(&mut room));
+}
+
+#[test]
+fn unreadable_record_is_reported_and_costs_no_other_alert() {
+    let mut room = room_with(config());
+    fire(&mut room, "damaged");
+    let key = room.record_keys().into_iter().find(|key| key.starts_with("alert ")).unwrap();
+    fire(&mut room, "whole");
+    room.commit(vec![warren_model::Row::Record(warren_model::RecordRow { key, body: vec![0xff] })]);
+    room.restart();
+    assert_eq!(list(&mut room).states(), "whole paging");
+    assert!(room.log_contains("stored alerts are damaged"));
 }
 
 #[test]
@@ -303,6 +317,21 @@ fn moderation_deletes_a_group_on_the_other_site_too() {
         assert!(!room.log_contains("hunter2") && !records_contain(room, "hunter2"));
         assert_eq!(room.room.alert_counts().paging, 1);
     }
+}
+
+#[test]
+fn moderation_of_a_resolution_deletes_its_text_and_keeps_its_end_for_absent_sites() {
+    let mut room = room_with(config());
+    fire(&mut room, "db1");
+    resolve(&mut room, "db1");
+    let id = newest_id(&room);
+    let ends = |room: &RoomHarness| {
+        let payloads = room.log().into_iter().map(|row| String::from_utf8_lossy(&row.payload).into_owned());
+        payloads.filter(|text| text.contains("<resolved")).map(|text| text.contains("<body")).collect::<Vec<_>>()
+    };
+    assert_eq!(ends(&room), [true]);
+    moderate(&mut room, &id);
+    assert_eq!(ends(&room), [false]);
 }
 
 #[test]
