@@ -26,7 +26,7 @@ use warren_model::notification::{Notification, PushRequest, Reason};
 use warren_model::push::Push;
 use warren_os::clock;
 
-pub(super) use self::choices::follower_groups;
+pub(super) use self::choices::device_groups;
 pub(super) use self::lost_topics::{Losses, revoke_topic};
 use self::pages::Pages;
 pub(super) use self::pages::send_reports;

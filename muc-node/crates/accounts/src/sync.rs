@@ -89,8 +89,8 @@ struct Changes {
     unlisted: BTreeSet<String>,
     /// The groups of the invited guests among `rows`, by the id of their link.
     guest_groups: HashMap<u64, Group>,
-    /// The [`Group::FollowersOf`] of the accounts among `rows`, by name.
-    follower_groups: HashMap<String, Vec<Group>>,
+    /// See [`push::device_groups`].
+    device_groups: HashMap<String, Vec<Group>>,
     losses: push::Losses,
     has_unsettled_links: bool,
     blocklists: blocklists::Update,
@@ -145,10 +145,10 @@ impl Follower {
             Some(_) => {}
         }
         let (known, is_new) = (self.progress.version, old.is_none());
-        let mut changes = accounts.read_changes(known, is_new).await?;
+        let mut changes = accounts.read_changes(known, is_new, settings.clone()).await?;
         // A failed write has been logged, and must not hold back the other changes.
         if changes.has_unsettled_links && accounts.write(|tx| Ok(links::settle(tx)?)).await.is_ok() {
-            changes = accounts.read_changes(known, is_new).await?;
+            changes = accounts.read_changes(known, is_new, settings.clone()).await?;
         }
         self.apply(accounts, &changes, &settings);
         self.settle_first_admin(accounts, &settings, is_new).await;
@@ -256,7 +256,7 @@ impl Follower {
         }
         for row in &changes.rows {
             let guests = row.link.and_then(|link| changes.guest_groups.get(&link));
-            let others = changes.follower_groups.get(&row.name).into_iter().flatten().chain(guests);
+            let others = changes.device_groups.get(&row.name).into_iter().flatten().chain(guests);
             self.has_new_choices |= self.directory.update(row, others, config, now.wall);
         }
 
@@ -287,13 +287,18 @@ impl Follower {
 }
 
 impl Accounts {
-    async fn read_changes(&self, known: u64, is_new: bool) -> Result<Changes> {
-        let read = self.0.poller.run(move |store| store.read(|db| read_changes(db, known, is_new)));
+    async fn read_changes(&self, known: u64, is_new: bool, settings: Arc<ClientSettings>) -> Result<Changes> {
+        let read = self.0.poller.run(move |store| store.read(|db| read_changes(db, known, is_new, &settings)));
         read.await?.map_err(|error| Error::Unavailable(error.to_string()))
     }
 }
 
-fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Changes, StoreError> {
+fn read_changes(
+    db: &mut Snapshot<'_>,
+    known: u64,
+    is_new: bool,
+    settings: &ClientSettings,
+) -> Result<Changes, StoreError> {
     let meta = db.meta()?;
     let deleted = if is_new || meta.version < known {
         None
@@ -311,7 +316,7 @@ fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Chang
         rows.extend(page.into_iter().map(|row| AccountRow { refresh_token: None, ..row }));
     }
     let guest_groups = if rows.iter().any(|row| row.link.is_some()) { links::groups(db)? } else { HashMap::new() };
-    let follower_groups = push::follower_groups(db, &rows)?;
+    let device_groups = push::device_groups(db, &rows, settings)?;
     let losses = push::Losses::read(db, &rows)?;
     let has_unsettled_links = !links::unsettled(db)?.is_empty();
     let blocklists = match &deleted {
@@ -326,7 +331,7 @@ fn read_changes(db: &mut Snapshot<'_>, known: u64, is_new: bool) -> Result<Chang
         deleted,
         unlisted,
         guest_groups,
-        follower_groups,
+        device_groups,
         losses,
         has_unsettled_links,
         blocklists,
@@ -375,6 +380,7 @@ mod tests {
 
     #[test]
     fn deletion_makes_a_node_read_all_accounts_only_if_it_is_not_recorded() {
+        let settings = crate::tests::settings();
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("warren.db");
         let _rooms = Sqlite::open(&path, Options::default()).unwrap();
@@ -383,14 +389,14 @@ mod tests {
             let mut row = AccountRow::new(name.to_owned(), AccountKind::Local, (Vec::new(), 1), UnixMs(1));
             store.write(|tx| tx.put_account(&mut row)).unwrap();
         }
-        let known = store.read(|db| read_changes(db, 0, true)).unwrap().meta.version;
+        let known = store.read(|db| read_changes(db, 0, true, &settings)).unwrap().meta.version;
         store.write(|tx| tx.delete_account("bob")).unwrap();
-        let changes = store.read(|db| read_changes(db, known, false)).unwrap();
+        let changes = store.read(|db| read_changes(db, known, false, &settings)).unwrap();
         assert_eq!((changes.is_complete, changes.rows.len()), (false, 0));
         assert_eq!(changes.deleted, ["bob"]);
 
         store.write(|tx| tx.forget_deletions(changes.meta.version)).unwrap();
-        let changes = store.read(|db| read_changes(db, known, false)).unwrap();
+        let changes = store.read(|db| read_changes(db, known, false, &settings)).unwrap();
         assert_eq!((changes.is_complete, changes.rows.len()), (true, 2));
     }
 }

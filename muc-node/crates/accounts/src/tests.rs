@@ -109,6 +109,19 @@ impl Host for Recorder {
     }
 }
 
+pub(crate) fn settings() -> ClientSettings {
+    let clients = ClientsConfig {
+        public_url: Some("https://chat.example.org".into()),
+        oidc: Some(OidcConfig::new(ISSUER, "warren")),
+        guests: Guests::Invited,
+        limits: warren_model::ClientLimits { login_failures_per_minute: 1000, ..Default::default() },
+        ..ClientsConfig::new("example.org")
+    };
+    let service = r#"{"domain": "rooms.example.org", "home_domains": ["example.org"], "component": null}"#;
+    let service: ServiceConfig = serde_json::from_str(service).unwrap();
+    ClientSettings { service, clients, rooms: warren_model::ClientRooms::default(), peers: [].into() }
+}
+
 struct Site {
     path: PathBuf,
     settings: watch::Sender<Option<Arc<ClientSettings>>>,
@@ -137,21 +150,7 @@ impl Site {
         let path = dir.path().join("warren.db");
         let mut store = Sqlite::open(&path, Options::default()).unwrap();
         let lane = store.take_over(Incarnation(1), rows::NOW).unwrap().lane;
-        let clients = ClientsConfig {
-            public_url: Some("https://chat.example.org".into()),
-            oidc: Some(OidcConfig::new(ISSUER, "warren")),
-            guests: Guests::Invited,
-            limits: warren_model::ClientLimits { login_failures_per_minute: 1000, ..Default::default() },
-            ..ClientsConfig::new("example.org")
-        };
-        let service = r#"{"domain": "rooms.example.org", "home_domains": ["example.org"], "component": null}"#;
-        let service: ServiceConfig = serde_json::from_str(service).unwrap();
-        let settings = watch::Sender::new(Some(Arc::new(ClientSettings {
-            service,
-            clients,
-            rooms: warren_model::ClientRooms::default(),
-            peers: [].into(),
-        })));
+        let settings = watch::Sender::new(Some(Arc::new(settings())));
         let site = Self { path, settings, store: Mutex::new(store), lane, _dir: dir };
         site.create_room(ROOM_ID.0, ROOM);
         site

@@ -23,6 +23,10 @@ pub enum Group {
     Admins,
     /// The accounts that have chosen push notifications for all messages of this room. This grants nothing.
     FollowersOf(BareJid),
+    /// The accounts that have a device to which this site sends pages. This grants nothing.
+    Pageable,
+    /// The members of [`Self::Pageable`] whose ntfy topic the equal sites have too. Browsers are never shared.
+    SharedTopic,
 }
 
 /// The members of every group. A clone shares each group's member set until that group changes, so comparing two

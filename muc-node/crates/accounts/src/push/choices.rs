@@ -1,11 +1,11 @@
 //! A user's choices about notifications, which the web client keeps in private XML (XEP-0049).
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use jid::BareJid;
 use warren_gateway::account::Collection;
-use warren_model::Group;
 use warren_model::notification::{Notification, Reason};
+use warren_model::{ClientSettings, Group};
 use warren_store::StoreError;
 use warren_store::accounts::{AccountRow, Snapshot};
 use warren_xmpp::Content;
@@ -34,10 +34,14 @@ impl Choices {
         rooms.filter_map(|room| room.attr("jid").map(String::from))
     }
 
+    pub fn allow_pages(&self) -> bool {
+        !self.0.has("dnd", NS) || !self.0.has("quiet-urgent", NS)
+    }
+
     pub fn allow(&self, notification: &Notification, reason: Reason) -> bool {
         let has_level = |level| self.rooms(level).any(|room| room == notification.room.as_str());
         if self.0.has("dnd", NS) {
-            notification.is_urgent && !self.0.has("quiet-urgent", NS)
+            notification.is_urgent && self.allow_pages()
         } else if reason == Reason::Follower {
             has_level("all")
         } else {
@@ -46,23 +50,24 @@ impl Choices {
     }
 }
 
-/// The groups of the rooms for which each account has chosen all messages. Omits the accounts that cannot receive a
-/// push, so that they cost a room nothing.
-pub(crate) fn follower_groups(
+/// The groups that follow from each account's devices: [`Group::Pageable`], and those of the rooms for which it has
+/// chosen all messages. Omits the accounts that cannot receive a push, so that they cost a room nothing.
+pub(crate) fn device_groups(
     db: &mut Snapshot<'_>,
     rows: &[AccountRow],
+    settings: &ClientSettings,
 ) -> Result<HashMap<String, Vec<Group>>, StoreError> {
     let mut groups = HashMap::<_, Vec<_>>::new();
     for batch in rows.chunks(super::BATCH_RECIPIENTS) {
         let names: Vec<String> = batch.iter().map(|row| row.name.clone()).collect();
-        let mut choices = Choices::read(db, &names)?;
-        choices.retain(|_, choices| choices.rooms("all").next().is_some());
-        let names: Vec<String> = choices.keys().cloned().collect();
-        for (name, _) in targets::read(db, &names)? {
-            if let Some(choices) = choices.remove(&name) {
-                let rooms = choices.rooms("all").filter_map(|room| BareJid::new(&room).ok());
-                groups.insert(name, rooms.take(MAX_FOLLOWED_ROOMS).map(Group::FollowersOf).collect());
-            }
+        let names: BTreeSet<String> = targets::read(db, &names, settings)?.into_iter().map(|(name, _)| name).collect();
+        let names = Vec::from_iter(names);
+        let mut all_choices = Choices::read(db, &names)?;
+        for name in names {
+            let choices = all_choices.remove(&name).unwrap_or_default();
+            let rooms = choices.rooms("all").filter_map(|room| BareJid::new(&room).ok());
+            let followed = rooms.take(MAX_FOLLOWED_ROOMS).map(Group::FollowersOf);
+            groups.insert(name, followed.chain(choices.allow_pages().then_some(Group::Pageable)).collect());
         }
     }
     Ok(groups)

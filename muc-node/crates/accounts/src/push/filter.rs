@@ -31,11 +31,7 @@ pub(super) fn select(
     let clients = &settings.clients;
     let local = recipients.iter().filter(|(user, _)| *user.domain().as_str() == *clients.domain);
     let mut audience = Audience(local.map(|(user, reason)| (name_of(user), *reason)).collect());
-    let mut targets = targets::read(db, &audience.names())?;
-    targets.retain(|(_, target)| match target {
-        Target::Browser { .. } => clients.notifications.web_push,
-        Target::Ntfy { .. } => clients.notifications.ntfy.is_some(),
-    });
+    let mut targets = targets::read(db, &audience.names(), settings)?;
     if targets.is_empty() {
         return Ok(Vec::new());
     }

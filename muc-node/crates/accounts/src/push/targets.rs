@@ -1,9 +1,9 @@
 //! Where an account's notifications go: one Web Push subscription for each browser session, and one ntfy topic.
 
 use data_encoding::BASE32_NOPAD;
-use warren_model::UnixMs;
 use warren_model::notification::Notification;
 use warren_model::push::{Push, Target};
+use warren_model::{ClientSettings, UnixMs};
 use warren_os::clock;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountKind, ItemRow, Snapshot, SubscriptionRow};
@@ -18,12 +18,23 @@ pub(super) const TOPIC_ID: &str = "topic";
 /// RFC 8291 section 3.2
 const AUTH_SECRET_BYTES: usize = 16;
 
-/// The targets of the accounts, each with the name of its account.
-pub(super) fn read(db: &mut Snapshot<'_>, accounts: &[String]) -> Result<Vec<(String, Target)>, StoreError> {
-    let browsers =
-        db.subscriptions(accounts, clock::wall())?.into_iter().map(|row| (row.account.clone(), browser(row)));
-    let topics = db.item_of_each(accounts, NTFY_COLLECTION, TOPIC_ID)?.into_iter();
-    Ok(browsers.chain(topics.map(|item| (item.account, Target::Ntfy { topic: topic(&item.payload) }))).collect())
+/// The targets of the accounts at the site's push services, each with the name of its account.
+pub(super) fn read(
+    db: &mut Snapshot<'_>,
+    accounts: &[String],
+    settings: &ClientSettings,
+) -> Result<Vec<(String, Target)>, StoreError> {
+    let services = &settings.clients.notifications;
+    let mut targets = Vec::new();
+    if services.web_push {
+        let rows = db.subscriptions(accounts, clock::wall())?;
+        targets.extend(rows.into_iter().map(|row| (row.account.clone(), browser(row))));
+    }
+    if services.ntfy.is_some() {
+        let items = db.item_of_each(accounts, NTFY_COLLECTION, TOPIC_ID)?;
+        targets.extend(items.into_iter().map(|item| (item.account, Target::Ntfy { topic: topic(&item.payload) })));
+    }
+    Ok(targets)
 }
 
 fn browser(SubscriptionRow { endpoint, mut keys, .. }: SubscriptionRow) -> Target {

@@ -44,8 +44,10 @@ impl Snapshot<'_> {
 impl Transaction<'_> {
     /// Sets a session's subscription, and removes its endpoint from any other session.
     pub fn put_subscription(&mut self, row: &SubscriptionRow) -> Result<()> {
-        let sql = "UPDATE account_credential SET push_endpoint = NULL, push_keys = NULL WHERE push_endpoint = ?1";
-        self.execute(sql, [row.endpoint.value()])?;
+        let statement = Statement::new(format!("{SELECT} AND push_endpoint = ?1"), [row.endpoint.value()]);
+        for former in self.query(statement, read)? {
+            self.delete_subscription(&former.account, &former.endpoint)?;
+        }
         let sql = "UPDATE account_credential SET push_endpoint = ?2, push_keys = ?3 WHERE id = ?1";
         self.execute(sql, [row.session.value(), row.endpoint.value(), row.keys.value()])?;
         self.touch(&row.account)
