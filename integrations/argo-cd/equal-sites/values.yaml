@@ -1,4 +1,4 @@
-# The values of every site (docs/incident-room.md). The ApplicationSet adds equalSites.site.
+# The values of every site (docs/incident-room.md). Only equalSites.site differs, which the installation adds.
 equalSites:
   sites:
   - {name: east, domain: east.example.org}
@@ -6,19 +6,18 @@ equalSites:
   - {name: north, domain: north.example.org}
   issuer: equal-sites
 clients:
-  enabled: true
   ingress: {enabled: true}
   oidc:
     issuer: https://login.example.org/realms/staff
     clientId: warren
-    clientSecretRef: {name: company-login, key: secret}
+    clientSecretRef: {name: company, key: login}
 service:
   allowedRooms:
     tenants: [{namespace: payments, equalSites: true}]
   files: {enabled: true}
   clients:
     notifications:
-      ntfy: {url: https://ntfy.example.org, tokenSecretRef: {name: ntfy, key: token}, includeText: true}
+      ntfy: {url: https://ntfy.example.org, tokenSecretRef: {name: company, key: ntfy}, includeText: true}
 certificate: {issuer: letsencrypt}
 server: {enabled: false}
 lobby: {enabled: false}
