@@ -13,6 +13,7 @@ mod id_token;
 mod login;
 mod provider;
 pub(super) mod refresh;
+mod tokens;
 mod vault;
 
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! The claims about a user, from an ID token and from the UserInfo endpoint.
 
+use std::time::Duration;
+
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use warren_model::UnixMs;
@@ -32,7 +34,7 @@ impl Claims {
             let first = self.others.get(path.next()?)?;
             path.try_fold(first, |value, key| value.get(key))
         };
-        self.others.get(name).or_else(nested).filter(|value| !value.is_null())
+        self.others.get(name).or_else(nested).filter(|value| !is_blank(value))
     }
 
     /// Adds the claims of `other` that are missing here. Fails if they describe another user.
@@ -44,6 +46,7 @@ impl Claims {
             // The flag describes another address.
             other.others.remove("email_verified");
         }
+        self.others.retain(|_, value| !is_blank(value));
         for (name, value) in other.others {
             self.others.entry(name).or_insert(value);
         }
@@ -52,7 +55,9 @@ impl Claims {
 
     pub fn username(&self, claim: &str) -> Result<&str, String> {
         // Some providers send the flag as a string.
-        let is_verified = self.get("email_verified").is_some_and(|value| *value == true || *value == "true");
+        let is_true =
+            |flag: &Value| *flag == true || flag.as_str().is_some_and(|text| text.eq_ignore_ascii_case("true"));
+        let is_verified = self.get("email_verified").is_some_and(is_true);
         match claim {
             "sub" => Ok(&self.sub),
             "email" if !is_verified && self.get(claim).is_some() => Err(UNVERIFIED_EMAIL.to_owned()),
@@ -66,7 +71,10 @@ impl Claims {
     }
 
     pub fn authentication_time(&self) -> Option<UnixMs> {
-        Some(UnixMs(self.get("auth_time")?.as_u64()?.saturating_mul(1000)))
+        let time = self.get("auth_time")?;
+        // It may have a fraction (RFC 7519 section 2), and some providers quote it.
+        let seconds = time.as_f64().or_else(|| time.as_str()?.parse().ok())?;
+        Some(UnixMs(Duration::try_from_secs_f64(seconds).ok()?.as_secs().saturating_mul(1000)))
     }
 
     pub fn display_name(&self) -> Option<&str> {
@@ -84,7 +92,10 @@ impl Claims {
         let groups = match self.get(claim) {
             None => Some(Vec::new()),
             Some(Value::String(group)) => Some(vec![group.clone()]),
-            Some(groups) => Vec::deserialize(groups).ok(),
+            Some(Value::Array(groups)) => {
+                groups.iter().filter(|group| !is_blank(group)).map(|group| group.as_str().map(str::to_owned)).collect()
+            }
+            Some(_) => None,
         };
         groups.ok_or_else(|| {
             format!(
@@ -92,6 +103,11 @@ impl Claims {
             )
         })
     }
+}
+
+/// OpenID Connect Core section 5.3.2 only recommends that a provider omits such a claim.
+fn is_blank(value: &Value) -> bool {
+    value.is_null() || *value == ""
 }
 
 #[cfg(test)]
@@ -114,9 +130,31 @@ mod tests {
     }
 
     #[test]
+    fn null_and_empty_claims_give_way_to_those_of_user_info() {
+        let mut ann = claims(json!({"sub": "1", "name": "", "groups": null, "roles": ""}));
+        assert_eq!(ann.display_name(), None);
+        assert_eq!(ann.groups("roles").unwrap(), [""; 0]);
+        ann.merge(claims(json!({"sub": "1", "name": "Ann", "groups": ["sre", null, ""]}))).unwrap();
+        assert_eq!(ann.display_name(), Some("Ann"));
+        assert_eq!(ann.groups("groups").unwrap(), ["sre"]);
+    }
+
+    #[test]
+    fn authentication_time_may_be_quoted_or_have_a_fraction() {
+        let parse = |time| claims(json!({"sub": "1", "auth_time": time})).authentication_time();
+        for time in [json!(1_700_000_000), json!(1_700_000_000.25), json!("1700000000")] {
+            assert_eq!(parse(time), Some(UnixMs(1_700_000_000_000)));
+        }
+        for time in [json!(-1), json!("inf"), json!("now"), json!(null)] {
+            assert_eq!(parse(time), None);
+        }
+    }
+
+    #[test]
     fn unverified_email_address_is_no_username() {
         let with = |verified| claims(json!({"sub": "1", "email": "ann@example.org", "email_verified": verified}));
         assert_eq!(with(json!(true)).username("email"), Ok("ann@example.org"));
+        assert_eq!(with(json!("True")).username("email"), Ok("ann@example.org"));
         assert!(with(json!(false)).username("email").is_err() && with(json!("false")).username("email").is_err());
     }
 

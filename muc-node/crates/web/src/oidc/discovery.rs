@@ -1,33 +1,24 @@
 //! Fetches a provider's endpoints and keys, and adapts the login request to what the provider supports.
 
-use anyhow::ensure;
-use oauth2::basic::{
-    BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse, BasicTokenType,
-};
+use anyhow::{Context, ensure};
+use oauth2::basic::{BasicErrorResponse, BasicRevocationErrorResponse, BasicTokenIntrospectionResponse};
 use oauth2::{
-    AuthType, AuthUrl, ClientId, ClientSecret, EndpointMaybeSet, EndpointNotSet, EndpointSet, ExtraTokenFields,
-    RevocationUrl, StandardRevocableToken, StandardTokenResponse, TokenUrl,
+    AuthType, AuthUrl, ClientId, ClientSecret, EndpointMaybeSet, EndpointNotSet, EndpointSet, RevocationUrl,
+    StandardRevocableToken, TokenUrl,
 };
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use url::Url;
 use warren_model::OidcConfig;
 
 use super::http::Http;
 use super::id_token::Keys;
+use super::tokens::Tokens;
 
 const OFFLINE_ACCESS: &str = "offline_access";
 const PREFERRED_USERNAME: &str = "preferred_username";
 /// The name of both a claim and its scope.
 const EMAIL: &str = "email";
 
-#[derive(Debug, Deserialize, Serialize)]
-pub(super) struct IdTokenField {
-    pub id_token: Option<String>,
-}
-
-impl ExtraTokenFields for IdTokenField {}
-
-pub(super) type Tokens = StandardTokenResponse<IdTokenField, BasicTokenType>;
 type Client<Required = EndpointSet, Optional = EndpointMaybeSet> = oauth2::Client<
     BasicErrorResponse,
     Tokens,
@@ -48,10 +39,9 @@ struct Metadata {
     authorization_endpoint: AuthUrl,
     token_endpoint: TokenUrl,
     jwks_uri: Url,
-    userinfo_endpoint: Option<Url>,
+    userinfo_endpoint: Option<String>,
     revocation_endpoint: Option<String>,
-    #[serde(default)]
-    token_endpoint_auth_methods_supported: Vec<String>,
+    token_endpoint_auth_methods_supported: Option<Vec<String>>,
     scopes_supported: Option<Vec<String>>,
     claims_supported: Option<Vec<String>>,
 }
@@ -118,7 +108,10 @@ impl Discovered {
         ensure!(scheme == "https" || scheme == url.scheme(), "the provider's authorization endpoint is not HTTPS");
         let keys = http.get_json(&metadata.jwks_uri).await?;
 
-        let supports = |method| metadata.token_endpoint_auth_methods_supported.iter().any(|listed| listed == method);
+        let userinfo = metadata.userinfo_endpoint.filter(|url| !url.is_empty()).map(|url| Url::parse(&url));
+        let userinfo = userinfo.transpose().context("the provider's userinfo_endpoint is not a URL")?;
+        let methods = metadata.token_endpoint_auth_methods_supported.unwrap_or_default();
+        let supports = |method| methods.iter().any(|listed| listed == method);
         let only_post = supports("client_secret_post") && !supports("client_secret_basic");
         // RFC 7009 section 2 requires HTTPS.
         let revocation = metadata.revocation_endpoint.and_then(|url| RevocationUrl::new(url).ok());
@@ -132,7 +125,7 @@ impl Discovered {
             client = client.set_client_secret(ClientSecret::new(secret.clone()));
         }
         let dialect = Dialect::new(config, metadata.scopes_supported.as_deref(), metadata.claims_supported.as_deref());
-        Ok(Self { client, userinfo: metadata.userinfo_endpoint, keys, dialect })
+        Ok(Self { client, userinfo, keys, dialect })
     }
 }
 

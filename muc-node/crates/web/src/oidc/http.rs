@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, ensure};
 use futures::future::BoxFuture;
 use hyper::StatusCode;
-use hyper::header::{ACCEPT, AUTHORIZATION};
+use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE};
 use oauth2::{AsyncHttpClient, HttpRequest, HttpResponse};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
@@ -82,7 +82,9 @@ impl<'c> AsyncHttpClient<'c> for Http {
 
     fn call(&'c self, request: HttpRequest) -> Self::Future {
         Box::pin(async move {
-            let response = self.send(request).await?;
+            let mut response = self.send(request).await?;
+            // The library would refuse JSON that is labelled as anything else.
+            response.headers_mut().remove(CONTENT_TYPE);
             match response.status() {
                 StatusCode::OK => Ok(response),
                 status => Err(Error::of_response(status, response.body())),

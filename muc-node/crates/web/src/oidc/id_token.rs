@@ -10,6 +10,8 @@ use super::claims::Claims;
 
 /// The tolerated difference between the provider's clock and this node's.
 const CLOCK_SKEW_SECONDS: u64 = 60;
+/// Google's tokens have either form. The first is that of its discovery document.
+const GOOGLE_ISSUERS: [&str; 2] = ["https://accounts.google.com", "accounts.google.com"];
 
 /// Why an ID token is refused.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
@@ -70,7 +72,11 @@ impl Keys {
         }
         let mut validation = Validation::new(header.alg);
         validation.set_required_spec_claims(&["exp", "iss", "aud", "sub"]);
-        validation.set_issuer(&[expected.issuer]);
+        if expected.issuer == GOOGLE_ISSUERS[0] {
+            validation.set_issuer(&GOOGLE_ISSUERS);
+        } else {
+            validation.set_issuer(&[expected.issuer]);
+        }
         validation.set_audience(&[expected.client_id]);
         (validation.leeway, validation.validate_nbf) = (CLOCK_SKEW_SECONDS, true);
 
@@ -149,6 +155,21 @@ mod tests {
         for required in ["exp", "iss", "aud", "sub", "nonce"] {
             assert!(verify(required, Value::Null).is_some(), "{required}");
         }
+    }
+
+    #[test]
+    fn only_google_may_omit_the_scheme_of_its_issuer() {
+        let key = new_key();
+        let verify = |issuer, claimed: &str| {
+            let mut claims = valid_claims();
+            claims["iss"] = claimed.into();
+            let token = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &key).unwrap();
+            published(&key).verify(&token, Expected { issuer, ..EXPECTED }).err()
+        };
+        assert_eq!(verify("https://accounts.google.com", "https://accounts.google.com"), None);
+        assert_eq!(verify("https://accounts.google.com", "accounts.google.com"), None);
+        assert_eq!(verify("https://id.example", "id.example"), Some(Invalid::Issuer));
+        assert_eq!(verify("https://id.example", "accounts.google.com"), Some(Invalid::Issuer));
     }
 
     #[test]

@@ -14,11 +14,12 @@ use warren_model::OidcConfig;
 
 use super::Attempt;
 use super::claims::Claims;
-use super::discovery::{Discovered, OfflineAccess, Tokens};
+use super::discovery::{Discovered, OfflineAccess};
 use super::error::{Error, is_about_client};
 use super::faults::{Fault, Faults, LoginProblems};
 use super::http::Http;
 use super::id_token::{Expected, Invalid};
+use super::tokens::Tokens;
 
 /// Anybody can request the callback, so this limits the load that a flood can put on the provider.
 const MAX_CONCURRENT_LOGINS: usize = 32;
@@ -152,7 +153,7 @@ impl Provider {
         })?;
         self.faults.clear(Fault::RefusedLogin);
         let identity = async {
-            let id_token = tokens.extra_fields().id_token.as_deref().context("the provider sent no ID token")?;
+            let id_token = tokens.id_token().context("the provider sent no ID token")?;
             let mut claims = self.verify(&provider, id_token, Some(&attempt.nonce())).await?;
             let configured = self.config.username_claim.as_str();
             let lacks_flag = configured == "email" && claims.get("email_verified").is_none();
@@ -179,7 +180,7 @@ impl Provider {
             let tokens = provider.client.exchange_refresh_token(&token).request_async(self.http()?).await?;
             rotated = refresh_token(&tokens);
             let mut claims = Claims::of_subject(subject);
-            match &tokens.extra_fields().id_token {
+            match tokens.id_token() {
                 Some(id_token) => claims.merge(self.verify(&provider, id_token, None).await?).map_err(Error::Failed)?,
                 None if provider.userinfo.is_some() => {}
                 None => return Err(anyhow!("the provider has no UserInfo endpoint, and refreshes no ID token").into()),
@@ -274,7 +275,7 @@ impl Provider {
         match self.http()?.get_protected_json(url, tokens.access_token().secret()).await? {
             Some(user_info) => claims.merge(user_info).map_err(anyhow::Error::msg),
             // The provider has just issued the token, so this is no outage. AD FS is reported to respond like that.
-            None if tokens.extra_fields().id_token.is_some() => Ok(()),
+            None if tokens.id_token().is_some() => Ok(()),
             None => Err(anyhow!("the provider refreshes no ID token, and {url} refuses its access token")),
         }
     }

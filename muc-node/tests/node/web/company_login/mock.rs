@@ -23,7 +23,7 @@ use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::PrivatePkcs8KeyDer;
 use url::form_urlencoded;
 
-use super::profiles::{Offline, Place, Profile, Revocation};
+use super::profiles::{Document, Offline, Place, Profile, Revocation};
 
 pub const CLIENT_SECRET: &str = "secret-of-the-client";
 /// The start of every access token and refresh token.
@@ -128,7 +128,7 @@ impl Mock {
         let mock = Arc::new(Self {
             profile,
             addr,
-            issuer: format!("https://localhost:{}", addr.port()),
+            issuer: format!("https://localhost:{}{}", addr.port(), profile.issuer_path),
             certificate: certificate.pem(),
             key: EncodingKey::from_ec_der(&key.serialize_der()),
             state: Mutex::default(),
@@ -194,9 +194,10 @@ impl Mock {
             "/revoke" => Ok(self.revoke(&form["token"])),
             "/userinfo" => self.user_info(authorization.trim_start_matches("Bearer ")),
             "/keys" => Ok(json!({"keys": [Jwk::from_encoding_key(&self.key, Algorithm::ES256).unwrap()]})),
+            path if path.contains("//") => Err(failure(404, "not_found")),
             _ => Ok(self.metadata()),
         };
-        let mut response = hyper::Response::builder().header("content-type", "application/json");
+        let mut response = hyper::Response::builder().header("content-type", self.profile.content_type);
         let body = match result {
             Ok(body) => body,
             Err(Failure { status, error, retry_after }) => {
@@ -211,19 +212,20 @@ impl Mock {
     }
 
     fn metadata(&self) -> Value {
-        let issuer = &self.issuer;
+        let origin = format!("https://localhost:{}", self.addr.port());
         let mut metadata = json!({
-            "issuer": issuer,
-            "authorization_endpoint": format!("{issuer}/authorize"),
-            "token_endpoint": format!("{issuer}/token"),
-            "userinfo_endpoint": format!("{issuer}/userinfo"),
-            "jwks_uri": format!("{issuer}/keys"),
+            "issuer": self.issuer,
+            "authorization_endpoint": format!("{origin}/authorize"),
+            "token_endpoint": format!("{origin}/token"),
+            "userinfo_endpoint": format!("{origin}/userinfo"),
+            "jwks_uri": format!("{origin}/keys"),
             "scopes_supported": self.profile.scopes,
             "claims_supported": self.profile.listed_claims,
         });
         if self.profile.revocation != Revocation::Unsupported {
-            metadata["revocation_endpoint"] = format!("{issuer}/revoke").into();
+            metadata["revocation_endpoint"] = format!("{origin}/revoke").into();
         }
+        (self.profile.dialect)(Document::Metadata, &mut metadata);
         metadata
     }
 
@@ -266,7 +268,9 @@ impl Mock {
             return Err(failure);
         }
         let grant = state.access_tokens.get(token).filter(|grant| state.users.contains_key(&grant.subject));
-        Ok(self.claims(&state, grant.ok_or(failure(401, "invalid_token"))?, Place::UserInfo))
+        let mut claims = self.claims(&state, grant.ok_or(failure(401, "invalid_token"))?, Place::UserInfo);
+        (self.profile.dialect)(Document::UserInfo, &mut claims);
+        Ok(claims)
     }
 
     fn issue(&self, state: &mut State, grant: &Grant, has_refresh_token: bool) -> Value {
@@ -278,6 +282,7 @@ impl Mock {
         // Without `max_age`, the provider reuses an earlier authentication.
         let age = if grant.request.contains_key("max_age") { 0 } else { 3600 };
         claims["auth_time"] = (get_current_timestamp() - age).into();
+        (self.profile.dialect)(Document::IdToken, &mut claims);
         let id_token = jsonwebtoken::encode(&Header::new(Algorithm::ES256), &claims, &self.key).unwrap();
         let access_token = state.new_token();
         let mut tokens = json!({"access_token": access_token, "token_type": "Bearer", "id_token": id_token});
@@ -287,6 +292,7 @@ impl Mock {
             tokens["refresh_token"] = refresh_token.as_str().into();
             state.refresh_tokens.insert(refresh_token, grant.clone());
         }
+        (self.profile.dialect)(Document::Tokens, &mut tokens);
         tokens
     }
 

@@ -1,7 +1,7 @@
 //! Each provider with the settings of the guide, and the rules for who may log in under which name.
 
 use super::mock::{Mock, failure};
-use super::profiles::{DEX, ENTRA, GITLAB, GOOGLE, Profile};
+use super::profiles::{self, DEX, ENTRA, GITLAB, GOOGLE, Profile};
 use super::{Settings, await_problem, command, eventually};
 
 /// Logs a user in twice, changes the user's groups if the provider has any, and removes the user.
@@ -47,6 +47,51 @@ async fn gitlab_user_is_followed_until_removal() {
 #[tokio::test]
 async fn entra_user_is_followed_until_removal() {
     follow_a_user(ENTRA).await;
+}
+
+#[tokio::test]
+async fn entra_v1_user_is_followed_until_removal() {
+    follow_a_user(profiles::ENTRA_V1).await;
+}
+
+#[tokio::test]
+async fn ad_fs_user_is_followed_until_removal() {
+    follow_a_user(profiles::AD_FS).await;
+}
+
+#[tokio::test]
+async fn okta_user_is_followed_until_removal() {
+    follow_a_user(profiles::OKTA).await;
+}
+
+#[tokio::test]
+async fn auth0_user_is_followed_until_removal() {
+    follow_a_user(profiles::AUTH0).await;
+}
+
+#[tokio::test]
+async fn keycloak_user_is_followed_until_removal() {
+    follow_a_user(profiles::KEYCLOAK).await;
+}
+
+#[tokio::test]
+async fn authentik_user_is_followed_until_removal() {
+    follow_a_user(profiles::AUTHENTIK).await;
+}
+
+#[tokio::test]
+async fn cognito_user_is_followed_until_removal() {
+    follow_a_user(profiles::COGNITO).await;
+}
+
+#[tokio::test]
+async fn null_and_empty_members_count_as_absent() {
+    follow_a_user(profiles::WRITES_BLANKS).await;
+}
+
+#[tokio::test]
+async fn wrong_types_of_unused_members_do_not_matter() {
+    follow_a_user(profiles::MISTYPES).await;
 }
 
 #[tokio::test]
