@@ -37,6 +37,9 @@ pub type FederatedRoom = crate::k8s::Object<FederatedRoomSpec, FederatedRoomStat
     printcolumn(
         name = "Federation", type_ = "string", json_path = r#".status.conditions[?(@.type=="Federated")].reason"#
     ),
+    printcolumn(name = "Paging", type_ = "string", json_path = r#".status.conditions[?(@.type=="Paging")].reason"#),
+    printcolumn(name = "On-Call", type_ = "string", json_path = ".status.onCall", priority = "1"),
+    printcolumn(name = "Pageable", type_ = "integer", json_path = ".status.pageable", priority = "1"),
     printcolumn(name = "Service", type_ = "string", json_path = ".spec.serviceRef.name", priority = "1"),
     printcolumn(name = "Mode", type_ = "string", json_path = ".spec.federation.uplink.mode", priority = "1"),
     printcolumn(
@@ -168,6 +171,10 @@ pub struct RoomSettings {
     /// Whether participants may change the subject. Moderators always may. Default false.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub change_subject: Option<bool>,
+    /// Whether members may invite others, who become members. If unset, the owners choose in their clients, and only
+    /// admins may until they do.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub allow_invites: Option<bool>,
     /// Who can see the occupants' real JIDs. SemiAnonymous (default): only moderators. NonAnonymous: all occupants.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub anonymity: Option<AnonymitySpec>,

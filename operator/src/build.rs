@@ -19,8 +19,8 @@ use warren_model::{Body, Generation, Object, ObjectKind, ObjectName};
 
 use crate::dereference::{Pem, Snapshot, room_secrets};
 use crate::reason::{Reason, Validation};
+use crate::tokens::{self, TokenSecret};
 use crate::validate::{Findings, Refusal, sanitise_message};
-use crate::webhooks::{self, WebhookSecret};
 use crate::workload::{Children, PodDefaults, SecretHashes, Workload, certificate_name, children, selector_text};
 use crate::{ACCEPT_STORE_ANNOTATION, PAUSED_ANNOTATION};
 
@@ -110,7 +110,7 @@ pub enum Details {
         /// The address to reserve while the room cannot be applied, if the room has the oldest claim to it.
         reservation: Option<BareJid>,
         /// The Secrets to generate.
-        webhook_secrets: Vec<WebhookSecret>,
+        token_secrets: Vec<TokenSecret>,
         /// The names of all Secrets that the spec uses. `None` if the room failed to deserialise.
         used_secrets: Option<BTreeSet<String>>,
     },
@@ -231,24 +231,24 @@ pub fn build_rooms<'a>(
         // The status of a refused room must not show which peers exist.
         let is_permitted = claim.is_some() && !item.verdict.is_refused_as(Validation::NotPermitted);
         let web = claim.map(|(address, _)| address).zip(service.and_then(warren_crds::validate::public_url));
-        let webhook_secrets = match &web {
-            Some((address, base)) if is_permitted && !item.paused => webhooks::secrets(room, address, base),
+        let token_secrets = match &web {
+            Some((address, base)) if is_permitted && !item.paused => tokens::secrets(room, address, base),
             _ => Vec::new(),
         };
         let secrets = &snapshot.declared().secrets;
-        let has_token = |wanted: &WebhookSecret| {
+        let has_token = |wanted: &TokenSecret| {
             let found = snapshot.secret(&(item.name.namespace.clone(), wanted.token.name.clone()));
             found.is_some_and(|found| wanted.token_in(found).is_some())
         };
-        if !webhook_secrets.iter().all(has_token) {
+        if !token_secrets.iter().all(has_token) {
             item.verdict = Verdict::Waiting;
         }
         let details = Details::Room {
             jid: jid(&item.verdict),
             peers: if is_permitted { peers(room, &key.0, service, snapshot) } else { Vec::new() },
-            url: web.map(|(address, base)| format!("{base}/chat#room={}", webhooks::escaped(address.as_str()))),
+            url: web.map(|(address, base)| format!("{base}/chat#room={}", tokens::escaped(address.as_str()))),
             reservation: claim.and_then(|(address, is_oldest)| is_oldest.then(|| address.clone())),
-            webhook_secrets,
+            token_secrets,
             used_secrets: Some(room_secrets(room).into_iter().map(|(_, name)| name).collect()),
         };
         let grants = Some(Box::new(room_grants(room, secrets, is_unread(snapshot, &item.name.namespace))));
@@ -267,7 +267,7 @@ pub fn unreadable_item(name: ObjectName, invalid: &InvalidObject) -> Item {
             peers: Vec::new(),
             url: None,
             reservation: None,
-            webhook_secrets: Vec::new(),
+            token_secrets: Vec::new(),
             used_secrets: None,
         },
         _ => Details::Peer,

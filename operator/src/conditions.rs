@@ -36,6 +36,8 @@ pub mod names {
     pub const HOSTED: &str = "Hosted";
     /// For rooms: the room's connections to rooms on other sites are healthy.
     pub const FEDERATED: &str = "Federated";
+    /// For rooms that can page or expect a heartbeat: an alert would reach somebody. It does not affect `Ready`.
+    pub const PAGING: &str = "Paging";
     /// For services: the pods respond and are connected to the XMPP network.
     pub const AVAILABLE: &str = "Available";
     /// For services and peers: the operator or the nodes report a problem. Unlike the other types, `True` indicates a problem.
@@ -101,13 +103,14 @@ pub fn is_true(conditions: &[Condition], type_: &str, generation: i64) -> bool {
 }
 
 /// Sets `Ready` from the first condition in `order` that is not `True`, or to `True` if there is none. In that
-/// case it repeats the cause of `Degraded`, because `kubectl get -o wide` shows only the message of `Ready`.
+/// case it repeats the cause of `Degraded` or `Paging`, because `kubectl get -o wide` shows only the message of `Ready`.
 pub fn summarise(conditions: &mut Vec<Condition>, order: &[&str], generation: i64, now: &Time) {
     let failing = order.iter().find_map(|type_| get(conditions, type_).filter(|c| c.status != "True")).cloned();
     match failing {
         None => {
             let degraded = get(conditions, names::DEGRADED).filter(|degraded| degraded.status == "True");
-            let message = degraded.map(|degraded| format!("{}: {}", degraded.reason, degraded.message));
+            let fault = degraded.or(get(conditions, names::PAGING).filter(|paging| paging.status == "False"));
+            let message = fault.map(|fault| format!("{}: {}", fault.reason, fault.message));
             let ready = (ConditionStatus::True, Reason::Ready.as_str(), message.as_deref().unwrap_or_default());
             set_text(conditions, names::READY, ready, generation, now);
         }
@@ -160,7 +163,7 @@ mod tests {
         use names::*;
         const ONLY_IN_FILES: [&str; 4] = ["UnknownField", "UnknownKind", "DuplicateObject", "UnreadableManifest"];
         const WARNINGS: [&str; 3] = ["NotRead", "NeverMatches", "WeakPassword"];
-        let types = [HOSTED, FEDERATED, AVAILABLE, DEGRADED, RECONCILING, STALLED, PAUSED, UNDECLARED_OWNERS];
+        let types = [HOSTED, FEDERATED, PAGING, AVAILABLE, DEGRADED, RECONCILING, STALLED, PAUSED, UNDECLARED_OWNERS];
         let reasons =
             Reason::all().map(Reason::as_str).filter(|it| !ONLY_IN_FILES.contains(it) && !WARNINGS.contains(it));
         let known: BTreeSet<_> = reasons.chain(types).collect();

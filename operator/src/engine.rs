@@ -131,7 +131,7 @@ fn replan(ctx: &Context, planner: &mut Planner, batch: &Batch) -> Vec<ObjectName
     };
     ctx.metrics.record_plan(validated, total - refused, refused);
     tracing::debug!(validated, changed = changed.len(), "updated the plan");
-    // A certificate or a webhook's Secret is generated once it is known to be missing, which need not change the plan.
+    // A certificate or a token's Secret is generated once it is known to be missing, which need not change the plan.
     changed.extend(update.secret_users);
     changed
 }

@@ -47,11 +47,11 @@ pub mod rollout;
 pub mod secrets;
 mod stored_defaults;
 pub mod stores;
+pub mod tokens;
 mod trial;
 mod unapplied;
 pub mod unlisted_peers;
 pub mod validate;
-pub mod webhooks;
 pub mod workload;
 
 /// The operator's name as a field manager, as the reporting controller of Events, and in the `managed-by` label.

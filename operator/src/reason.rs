@@ -71,7 +71,7 @@ reasons! {
     PeersPending,
     /// A required peer is unreachable.
     RequiredPeerUnreachable,
-    /// A peer that is not required is unreachable.
+    /// A peer that is neither required nor an equal site is unreachable.
     OptionalPeerUnreachable,
     /// A peer refused the room's join, or the room refused the peer's.
     PeerRejected,
@@ -94,6 +94,12 @@ reasons! {
     /// The room has owners who were appointed over XMPP instead of in the spec, for example before the
     /// FederatedRoom was created.
     OwnersKept,
+    /// The room can page somebody, and has all heartbeats that it expects.
+    CanPage,
+    /// A webhook of the room can page, but none of the room's people has a device that takes pages.
+    NobodyToPage,
+    /// A webhook's heartbeat has stopped, or has never arrived.
+    NoHeartbeat,
     /// A quota or an admission controller has refused the pods.
     PodsRefused,
     /// The pods have not become ready within the progress deadline.

@@ -5,6 +5,7 @@ mod common;
 mod degraded;
 mod events;
 mod federation;
+mod paging;
 mod peer;
 mod progress;
 mod room;

@@ -131,7 +131,7 @@ mod tests {
                 jid: None,
                 url: None,
                 reservation: None,
-                webhook_secrets: Vec::new(),
+                token_secrets: Vec::new(),
                 used_secrets: None,
                 peers: vec![named],
             },

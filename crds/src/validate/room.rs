@@ -68,6 +68,7 @@ pub(super) fn check(
         anonymity,
         max_occupants,
         presence_broadcast: settings.presence_broadcast.map(|roles| roles.into_iter().map(role).collect()),
+        allow_invites: settings.allow_invites,
         outage_notices: settings.outage_notices,
         urgent: settings.urgent.map(urgent_policy),
         password,

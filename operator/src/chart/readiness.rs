@@ -20,12 +20,15 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a service must have been ready for the test to pass. The operator reports a problem of the nodes only after
 /// two polls, so a service that has just started shows none yet.
 const MIN_READY_SECONDS: i64 = 10;
-/// The problems that another site, a push service or a webhook's sender can cause. They do not fail the test of this site.
-const REMOTE_PROBLEMS: [&str; 17] = [
+/// The problems that another site, a push service, a webhook's sender or a team can cause. They do not fail the test of
+/// this site.
+const REMOTE_PROBLEMS: [&str; 21] = [
     "CopyDetached",
     "DomainUnreachable",
     "JoinRefused",
     "MessagesMissing",
+    "NoHeartbeat",
+    "NobodyToPage",
     "NtfyTopicEnded",
     "OneWayStream",
     "PeerAuthenticationFailed",
@@ -34,8 +37,10 @@ const REMOTE_PROBLEMS: [&str; 17] = [
     "PeerProtocolError",
     "PeerRejected",
     "PeerUnreachable",
+    "PhoneUnconfirmed",
     "PushServiceFailing",
     "TooManyBookmarks",
+    "UnknownGroup",
     "UpgradeNeeded",
     "UsersNotVouched",
     "WebhookRefused",

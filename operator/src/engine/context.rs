@@ -22,7 +22,7 @@ use crate::queue::{Priority, Queue, Workers};
 use crate::rollout;
 use crate::secrets::{SecretName, SecretWatches};
 use crate::stores::{Stores, Watches};
-use crate::webhooks::SecretIndex;
+use crate::tokens::SecretIndex;
 use crate::workload::image_of;
 
 /// The limits on concurrent calls that apply objects to pods. A node stores concurrent calls in one commit.
@@ -45,7 +45,7 @@ pub struct Context {
     /// The results of earlier reconciliations.
     pub(crate) objects: Objects,
     pub(crate) node_health: NodeHealth,
-    pub(crate) webhook_secrets: SecretIndex,
+    pub(crate) token_secrets: SecretIndex,
     pub(super) settings: Settings,
     /// The objects to apply.
     pub(super) applies: Queue,
@@ -83,7 +83,7 @@ impl Context {
             pods: Pods::new(events),
             metrics,
             objects: Objects::default(),
-            webhook_secrets: SecretIndex::default(),
+            token_secrets: SecretIndex::default(),
             settings,
             plan: RwLock::default(),
         }

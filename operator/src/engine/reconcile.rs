@@ -27,7 +27,7 @@ use crate::rollout::Rollout;
 use crate::stores::Parsed;
 use crate::unlisted_peers::find_unlisted_peers;
 use crate::validate::Refusal;
-use crate::{unapplied, webhooks};
+use crate::{tokens, unapplied};
 
 /// The delay before an object is applied again while it waits for a dependency.
 const DEPENDENCY_POLL_INTERVAL: Duration = Duration::from_millis(300);
@@ -120,7 +120,7 @@ enum Predecessor {
 
 /// Applies an object that is in the plan, and queues an update of its status.
 async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<Predecessor, ReconcileError> {
-    let secrets = webhooks::ensure(ctx, &item).await;
+    let secrets = tokens::ensure(ctx, &item).await;
     let item = refused_for(item, secrets.clone().err());
     let programmed = apply::apply(ctx, &item).await?;
     let is_waiting = matches!(programmed, Programmed::Pending(_)) || item.verdict == Verdict::Waiting;

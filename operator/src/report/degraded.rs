@@ -111,7 +111,7 @@ pub(super) fn cause(problems: &[ServiceProblem]) -> Option<(&str, String)> {
 /// that refusal, and any remote server can trigger it, so it does not count as degradation. Neither does a detached
 /// copy, which a site may keep for good, an invitation that was not used, a recovery that is running, a limit that
 /// any user can reach, a push service's failure, which one user's subscription can cause, or a refused post, which any
-/// holder of a webhook's token can cause.
+/// holder of a webhook's token can cause. A room that cannot page is the concern of its team, and has its own condition.
 fn is_intended(problem: &ServiceProblem) -> bool {
     matches!(
         &*problem.reason,
@@ -124,5 +124,9 @@ fn is_intended(problem: &ServiceProblem) -> bool {
             | "NtfyTopicEnded"
             | "PushServiceFailing"
             | "WebhookRefused"
+            | "NobodyToPage"
+            | "NoHeartbeat"
+            | "PhoneUnconfirmed"
+            | "UnknownGroup"
     ) && problem.severity == ProblemSeverity::Warning
 }

@@ -73,10 +73,20 @@ pub(super) fn problem_events(old: &[ServiceProblem], new: &[ServiceProblem]) -> 
 /// Returns an Event if the reason of a peer's `Degraded` condition has changed.
 pub(super) fn degraded_event(old: &[Condition], new: &[Condition]) -> Option<Event> {
     let degraded = |conditions| get(conditions, n::DEGRADED).filter(|degraded| degraded.status == "True");
-    match (degraded(old), degraded(new)) {
+    fault_event("peer", degraded(old), degraded(new))
+}
+
+/// Returns an Event if the fault in a room's `Paging` condition has changed.
+pub(super) fn paging_event(old: &[Condition], new: &[Condition]) -> Option<Event> {
+    let fault = |conditions| get(conditions, n::PAGING).filter(|paging| paging.status == "False");
+    fault_event("room", fault(old), fault(new))
+}
+
+fn fault_event(subject: &str, old: Option<&Condition>, new: Option<&Condition>) -> Option<Event> {
+    match (old, new) {
         (Some(before), Some(now)) if before.reason == now.reason => None,
-        (_, Some(now)) => Some(problem_started(&now.reason, "peer", &now.message)),
-        (before, None) => Some(problem_resolved(&before?.reason, "peer")),
+        (_, Some(now)) => Some(problem_started(&now.reason, subject, &now.message)),
+        (before, None) => Some(problem_resolved(&before?.reason, subject)),
     }
 }
 

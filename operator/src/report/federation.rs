@@ -77,13 +77,15 @@ impl<'a> Federation<'a> {
         if let Some(required) = self.describe(|p| p.state == Unreachable && p.peer.required) {
             return (ConditionStatus::False, Reason::RequiredPeerUnreachable, required);
         }
-        if let Some(others) = self.describe(|p| p.state == Unreachable) {
+        if let Some(others) = self.describe(|p| p.state == Unreachable && !p.peer.is_equal) {
             return (ConditionStatus::True, Reason::OptionalPeerUnreachable, others);
         }
-        if let Some(pending) = self.describe(|p| matches!(p.state, Connecting | Degraded)) {
+        let absent = self.describe(|p| p.peer.is_equal && matches!(p.state, Unreachable | PeeringStatus::Idle));
+        let is_any_lost = self.0.iter().any(|p| p.state == Unreachable);
+        if !is_any_lost && let Some(pending) = self.describe(|p| matches!(p.state, Connecting | Degraded)) {
             return (ConditionStatus::False, Reason::PeersPending, pending);
         }
-        if let Some(absent) = self.describe(|p| p.state == PeeringStatus::Idle && p.peer.is_equal) {
+        if let Some(absent) = absent {
             return (ConditionStatus::True, Reason::SitesAbsent, absent);
         }
         // Even a joined peering has a `cause` if some users are refused entry through it. Show that in the message.
@@ -116,6 +118,9 @@ impl PeerState<'_> {
             }
             (PeeringStatus::Rejected, LinkDirection::Downlink) => {
                 ("its join is refused", "; check spec.rooms and spec.vouch of the FederationPeer")
+            }
+            (PeeringStatus::Unreachable, _) if self.peer.is_equal => {
+                ("unreachable", "; that cluster or its network is down")
             }
             (PeeringStatus::Unreachable, _) => ("unreachable", "; check the network and the peer's server"),
             (PeeringStatus::Connecting | PeeringStatus::Degraded, _) => ("no response yet", ""),

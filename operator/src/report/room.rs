@@ -5,8 +5,9 @@ use kube::runtime::events::Event;
 use warren_crds::FederatedRoom;
 
 use super::common::{not_connected_message, set_common_conditions};
-use super::events::peer_events;
+use super::events::{paging_event, peer_events};
 use super::federation::Federation;
+use super::paging::set_paging;
 use super::progress::set_progress;
 use super::{Kind, Observed};
 use crate::apply::Programmed;
@@ -25,7 +26,9 @@ impl Kind for FederatedRoom {
     }
 
     fn transition_events(observed: &Observed<'_>, old: &Self::Status, new: &Self::Status) -> Vec<Event> {
-        peer_events(observed, old, new)
+        let mut events = peer_events(observed, old, new);
+        events.extend(paging_event(&old.conditions, &new.conditions));
+        events
     }
 
     fn compute_status(observed: &Observed<'_>, old: &Self::Status) -> Self::Status {
@@ -77,6 +80,8 @@ impl Kind for FederatedRoom {
             set(conditions, n::FEDERATED, (status, reason, &message), generation, now);
         }
         set_undeclared_owners(observed, conditions);
+        set_paging(observed, &mut new);
+        let conditions = &mut new.conditions;
         let mut order = vec![n::ACCEPTED, n::PROGRAMMED, n::HOSTED];
         if peers.iter().any(|p| p.required) {
             order.push(n::FEDERATED);

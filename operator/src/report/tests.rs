@@ -1,6 +1,7 @@
 //! Tests the computation of statuses and Events.
 
 mod equal_sites;
+mod paging;
 mod problems;
 mod progress;
 
@@ -47,7 +48,7 @@ fn room(required: bool) -> Item {
         details: Details::Room {
             url: None,
             reservation: None,
-            webhook_secrets: Vec::new(),
+            token_secrets: Vec::new(),
             used_secrets: None,
             jid: Some(jid),
             peers: vec![PeerOfRoom {
@@ -338,7 +339,7 @@ fn worst_case_status_is_under_16_kib() {
     item.details = Details::Room {
         url: None,
         reservation: None,
-        webhook_secrets: Vec::new(),
+        token_secrets: Vec::new(),
         used_secrets: None,
         jid: Some("x".repeat(2000)),
         peers: (0..32).map(peer).collect(),

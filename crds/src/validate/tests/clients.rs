@@ -159,6 +159,18 @@ fn errors_in_the_accounts_secret_name_the_line_without_quoting_it() {
 }
 
 #[test]
+fn room_gets_the_default_heartbeat_and_only_the_hash_of_its_api_token() {
+    let webhooks = json!([{"name": "a", "heartbeat": {}, "tokenSecretRef": secret("token")}]);
+    let room = json!({"api": {"tokenSecretRef": secret("token")}, "webhooks": webhooks});
+    let validated = validate(&direct_site(json!({}), room));
+    let clients = &validated.rooms[0].body.config.clients;
+    let heartbeat = clients.webhooks["a"].heartbeat.as_ref().unwrap();
+    assert_eq!((heartbeat.alert.as_str(), heartbeat.timeout.as_secs()), ("Watchdog", 120));
+    assert_eq!(clients.api_token.unwrap().sha256, clients.webhooks["a"].token_sha256);
+    assert!(!serde_json::to_string(&crate::build(&validated)).unwrap().contains(TOKEN));
+}
+
+#[test]
 fn invalid_room_fields_are_refused() {
     for (room, field) in [
         (
@@ -172,6 +184,14 @@ fn invalid_room_fields_are_refused() {
             ]}),
             "spec.webhooks[0].urgent",
         ),
+        (
+            json!({"webhooks": [{"name": "a", "heartbeat": {"timeout": "0s"}, "tokenSecretRef": secret("token")}]}),
+            "spec.webhooks[0].heartbeat.timeout",
+        ),
+        (json!({"api": {}}), "spec.api"),
+        (json!({"api": {"generateSecret": true, "tokenSecretRef": secret("token")}}), "spec.api"),
+        (json!({"api": {"generateSecret": true}}), "spec.api.generateSecret"),
+        (json!({"api": {"tokenSecretRef": secret("short")}}), "spec.api.tokenSecretRef.key"),
     ] {
         assert_eq!(refused_fields(&direct_site(json!({}), room)), [field]);
     }

@@ -58,5 +58,15 @@ fn room_stays_ready_while_all_other_sites_are_lost() {
     let status = status(&[("east", Unreachable), ("north", Unreachable)]);
     assert_eq!(states(&status), [("east", Unreachable), ("north", Unreachable)]);
     assert_eq!(status_and_reason(&status, n::READY), pair("True", n::READY));
-    assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", "OptionalPeerUnreachable"));
+    assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", "SitesAbsent"));
+}
+
+#[test]
+fn lost_site_is_named_as_absent_whatever_the_others_do() {
+    for other in [Joined, Idle, Connecting] {
+        let status = status(&[("east", other), ("north", Unreachable)]);
+        assert_eq!(status_and_reason(&status, n::FEDERATED), pair("True", "SitesAbsent"));
+        let message = &get(&status.conditions, n::FEDERATED).unwrap().message;
+        assert!(message.starts_with("north: unreachable; "), "{message}");
+    }
 }

@@ -148,6 +148,10 @@ pub struct RoomConfig {
     /// [`OwnersConfig::shown_roles`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub presence_broadcast: Option<BTreeSet<Role>>,
+    /// Whether members may invite others, if the room's `FederatedRoom` sets that. This overrides
+    /// [`OwnersConfig::members_may_invite`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_invites: Option<bool>,
     /// Whether the room announces outages and late messages, if the room's `FederatedRoom` sets that. This overrides
     /// [`OwnersConfig::outage_notices_disabled`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -188,6 +192,11 @@ impl RoomConfig {
     /// The roles whose presence is broadcast to the other occupants. `None` means all roles.
     pub fn broadcast_roles(&self) -> Option<&BTreeSet<Role>> {
         self.presence_broadcast.as_ref().or(self.owners.shown_roles.as_ref())
+    }
+
+    /// Whether members may invite others, who become members.
+    pub fn members_may_invite(&self) -> bool {
+        self.allow_invites.unwrap_or(self.owners.members_may_invite)
     }
 
     /// Whether the room announces outages and late messages.
@@ -275,6 +284,7 @@ impl fmt::Debug for RoomConfig {
             .field("archive_disabled", &self.archive_disabled)
             .field("unset", &self.unset)
             .field("presence_broadcast", &self.presence_broadcast)
+            .field("allow_invites", &self.allow_invites)
             .field("outage_notices", &self.outage_notices)
             .field("urgent", &self.urgent)
             .field("affiliations", &self.affiliations)

@@ -197,7 +197,7 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
     ];
     // Clients use these fields to decide which actions to offer.
     let private = (super::private::SETTINGS[0].get)(config);
-    fields.push(flag("muc#roomconfig_allowinvites", !config.members_only || config.owners.members_may_invite));
+    fields.push(flag("muc#roomconfig_allowinvites", !config.members_only || config.members_may_invite()));
     fields.push(field("muc#roomconfig_allowpm", FieldType::ListSingle, [private]));
     let urgent = config.urgent_policy();
     if !urgent.is_default() {

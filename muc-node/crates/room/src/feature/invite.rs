@@ -24,10 +24,14 @@ pub(super) const SETTINGS: &[Setting] = &[Setting {
     var: "muc#roomconfig_allowinvites",
     label: "Members may invite others, who become members",
     kind: Values::Boolean,
-    controlled_by: ControlledBy::Owners,
-    get: |config| flag(config.owners.members_may_invite),
+    controlled_by: ControlledBy::DeclarationIf(|config| config.allow_invites.is_some()),
+    get: |config| flag(config.members_may_invite()),
     set: |config, value| {
-        config.owners.members_may_invite = is_true(value);
+        // The value from a FederatedRoom outlives the resource. Clear it only when an owner chooses the other value.
+        if is_true(value) != config.members_may_invite() {
+            config.allow_invites = None;
+            config.owners.members_may_invite = is_true(value);
+        }
         Ok(())
     },
 }];
@@ -120,7 +124,7 @@ pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Conten
         );
     };
     // A guest's membership expires, but the membership that it could grant to another address of its own would not.
-    let members_may_invite = room.info.config().owners.members_may_invite && !room.info.site().is_guest(&incoming.from);
+    let members_may_invite = room.info.config().members_may_invite() && !room.info.site().is_guest(&incoming.from);
     let required = if members_may_invite { Affiliation::Member } else { Affiliation::Admin };
     if room.info.config().members_only && room.affiliation(&incoming.from.to_bare()) < required {
         let text = "only admins may invite into this members-only room";

@@ -259,6 +259,27 @@ fn guest_cannot_grant_membership_by_an_invitation() {
 }
 
 #[test]
+fn declaration_lets_members_of_a_group_invite_and_an_owner_cannot_override_it() {
+    for (declared, submitted) in [(true, 0), (false, 1)] {
+        let config = RoomConfig { allow_invites: Some(declared), ..config(&[]) };
+        let mut harness = RoomHarness::new(ROOM, config, site_with(&[("sre", ANN)]));
+        let form = format!(
+            "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>\
+             <field var='muc#roomconfig_allowinvites'><value>{submitted}</value></field></x></query>"
+        );
+        let reply = harness.send_iq(OWNER, "set", &form).sent_to(OWNER).concat();
+        assert!(reply.contains("type='error'"), "{reply}");
+        join(&mut harness, ANN);
+        harness.stanza(&format!(
+            "<message from='{ANN}' to='{ROOM}'>\
+             <x xmlns='http://jabber.org/protocol/muc#user'><invite to='eve@home.lit'/></x></message>"
+        ));
+        let outcome = join(&mut harness, "eve@home.lit/a");
+        assert_eq!(outcome == "member", declared, "{outcome}");
+    }
+}
+
+#[test]
 fn guests_cannot_use_up_the_nick_reservations_of_a_room() {
     let mut harness = RoomHarness::new(ROOM, RoomConfig::default(), site_with(&[]));
     let mut reserve = |nick: &str| {

@@ -205,4 +205,5 @@ FederatedRoom:
   valid: [On call]
   invalid: [" a", "a\tb"]
 - {with: *lists, fields: ["webhooks[].generateSecret"], valid: [false], invalid: [true]}
+- {with: {api: {tokenSecretRef: *secret}}, fields: [api.generateSecret], valid: [false], invalid: [true]}
 - {with: *lists, fields: ["webhooks[].urgent"], valid: [null], invalid: [true, false]}

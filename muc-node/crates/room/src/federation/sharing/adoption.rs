@@ -60,8 +60,7 @@ impl Sharing<'_> {
         let has_changed = if self.room.info.is_declared() {
             old.owners.user_created.is_none() && old.owners != new.owners || old.members_only && !new.members_only
         } else {
-            serialised_settings(old) != serialised_settings(new)
-                || old.owners.members_may_invite != new.owners.members_may_invite
+            serialised_settings(old) != serialised_settings(new) || old.members_may_invite() != new.members_may_invite()
         };
         if has_changed {
             self.note_change(EVERYBODY);

@@ -57,8 +57,7 @@ impl Sharing<'_> {
             return Err(refusal("only users of this site may invite people from other sites"));
         }
         if copy::kind_at(&copy, site) == CopyKind::Invited {
-            let required =
-                if info.config().owners.members_may_invite { Affiliation::Member } else { Affiliation::Admin };
+            let required = if info.config().members_may_invite() { Affiliation::Member } else { Affiliation::Admin };
             if self.room.affiliation(&from.to_bare()) < required {
                 return Err(refusal("only the room's admins may share it with another site"));
             }

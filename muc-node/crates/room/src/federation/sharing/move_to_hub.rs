@@ -88,7 +88,7 @@ impl Sharing<'_> {
         let owner = rows().find(|row| row.value == Affiliation::Owner && info.site().is_home_user(&row.jid));
         let config = info.config();
         let items =
-            [terms::settings_element(config, config.members_only), created_element(config.owners.members_may_invite)];
+            [terms::settings_element(config, config.members_only), created_element(config.members_may_invite())];
         // A guest's membership must end with its link, which only this site knows.
         let entries = rows().filter(|row| !row.is_from_group()).map(|row| Entry::plain(row.value).to_element(&row.jid));
         let start = || header.add_to(element("move")).attr_opt("by", owner.map(|row| row.jid.as_str()));

@@ -157,7 +157,7 @@ impl PeerFeature<'_, Offers> {
         if !info.is_declared() && !info.shares().is_copy() {
             let members = self.room.affiliations.iter().filter(|row| row.value >= Affiliation::Member);
             let local = members.filter(|row| info.site().home_domains.contains(row.jid.domain().as_str()));
-            items.push(created_element(info.config().owners.members_may_invite));
+            items.push(created_element(info.config().members_may_invite()));
             items.extend(local.map(|row| Entry::plain(row.value).named("local", &row.jid)));
         }
         items

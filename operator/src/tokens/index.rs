@@ -1,4 +1,4 @@
-//! Remembers which Secrets were generated for each room, because a room's spec no longer names a removed webhook.
+//! Remembers which Secrets were generated for each room, because a room's spec no longer names a removed one.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,7 +8,7 @@ use kube::api::ListParams;
 use tokio::sync::Mutex;
 use warren_model::{ObjectKind, ObjectName};
 
-use super::ANNOTATION;
+use super::{API_ANNOTATION, WEBHOOK_ANNOTATION};
 use crate::NAME;
 use crate::api::{WriteError, Writer};
 
@@ -65,7 +65,11 @@ pub(super) async fn is_generated_for(writer: &Writer, room: &ObjectName, name: &
 }
 
 fn room_of(secret: &ObjectMeta) -> Option<ObjectName> {
-    let (resource, _webhook) = secret.annotations.as_ref()?.get(ANNOTATION)?.split_once('/')?;
+    let annotations = secret.annotations.as_ref()?;
+    let resource = match annotations.get(WEBHOOK_ANNOTATION) {
+        Some(webhook) => webhook.split_once('/')?.0,
+        None => annotations.get(API_ANNOTATION)?.as_str(),
+    };
     Some(ObjectName {
         kind: ObjectKind::FederatedRoom,
         namespace: secret.namespace.clone()?,

@@ -1,7 +1,7 @@
-//! Generates the Secrets of webhooks that have `generateSecret`.
+//! Generates the Secrets that `generateSecret` requests for a room's webhooks and HTTP API.
 //!
 //! Once such a Secret exists, validation reads it like any other. A revoked token never comes back: the operator
-//! empties the Secret when the room no longer has the webhook, and replaces the token when the room has been deleted and
+//! empties the Secret when the room no longer requests it, and replaces the token when the room has been deleted and
 //! created again. The Secret has no owner reference, because the garbage collector would delete one that is restored
 //! from a backup.
 
@@ -31,8 +31,10 @@ use crate::workload::{InheritedMetadata, inherited_metadata};
 
 pub(crate) use self::index::SecretIndex;
 
-/// Marks a generated Secret. The value is `RESOURCE/WEBHOOK`, because two such pairs can give the same name.
-const ANNOTATION: &str = "warren.chat/webhook";
+/// Marks a webhook's Secret. The value is `RESOURCE/WEBHOOK`, because two such pairs can give the same name.
+const WEBHOOK_ANNOTATION: &str = "warren.chat/webhook";
+/// Marks the Secret of an HTTP API. The value is `RESOURCE`.
+const API_ANNOTATION: &str = "warren.chat/api";
 /// Binds the token to one FederatedRoom. The value is `SECRET_UID/ROOM_UID`. A restore gives both objects new uids, so
 /// the first tells it from a room that was created again.
 const ISSUED_ANNOTATION: &str = "warren.chat/issued-for";
@@ -40,12 +42,19 @@ const TOKEN_BYTES: usize = 24;
 
 /// The desired state of one generated Secret.
 #[derive(Clone, Debug, PartialEq)]
-pub struct WebhookSecret {
+pub struct TokenSecret {
     /// The key that holds the token.
     pub token: SecretKeyRef,
     metadata: ObjectMeta,
     room_uid: String,
-    url_without_token: String,
+    endpoint: Endpoint,
+}
+
+/// What a token is for, with the URL that takes it as a bearer token.
+#[derive(Clone, Debug, PartialEq)]
+enum Endpoint {
+    Webhook(String),
+    Api(String),
 }
 
 /// Escapes a part of a URL.
@@ -55,55 +64,62 @@ pub fn escaped(text: &str) -> PercentEncode<'_> {
 }
 
 /// Returns the Secrets for `room`, whose address is `jid`.
-pub fn secrets(room: &FederatedRoom, jid: &BareJid, public_url: &str) -> Vec<WebhookSecret> {
+pub fn secrets(room: &FederatedRoom, jid: &BareJid, public_url: &str) -> Vec<TokenSecret> {
     let resource = room.name_any();
     let localpart = escaped(jid.node().map_or("", |name| name.as_str()));
-    let generated = room.spec.webhooks.iter().filter(|webhook| webhook.token_secret_ref.is_none());
-    generated
-        .map(|webhook| {
-            let token = webhook.token(&resource);
-            let mut metadata = ObjectMeta {
-                name: Some(token.name.clone()),
-                labels: Some([("app.kubernetes.io/managed-by".to_owned(), NAME.to_owned())].into()),
-                annotations: Some([(ANNOTATION.to_owned(), format!("{resource}/{}", webhook.name))].into()),
-                ..ObjectMeta::default()
-            };
-            inherited_metadata(&room.metadata).add_to(&mut metadata);
-            WebhookSecret {
-                token,
-                metadata,
-                room_uid: room.uid().unwrap_or_default(),
-                url_without_token: format!("{public_url}/hooks/{localpart}/{}", webhook.name),
-            }
-        })
-        .collect()
+    let secret = |token: SecretKeyRef, (key, value): (&str, String), endpoint| {
+        let mut metadata = ObjectMeta {
+            name: Some(token.name.clone()),
+            labels: Some([("app.kubernetes.io/managed-by".to_owned(), NAME.to_owned())].into()),
+            annotations: Some([(key.to_owned(), value)].into()),
+            ..ObjectMeta::default()
+        };
+        inherited_metadata(&room.metadata).add_to(&mut metadata);
+        TokenSecret { token, metadata, room_uid: room.uid().unwrap_or_default(), endpoint }
+    };
+    let mut secrets = Vec::new();
+    for webhook in room.spec.webhooks.iter().filter(|webhook| webhook.token_secret_ref.is_none()) {
+        let endpoint = Endpoint::Webhook(format!("{public_url}/hooks/{localpart}/{}", webhook.name));
+        secrets.push(secret(
+            webhook.token(&resource),
+            (WEBHOOK_ANNOTATION, format!("{resource}/{}", webhook.name)),
+            endpoint,
+        ));
+    }
+    if let Some(api) = room.spec.api.as_ref().filter(|api| api.token_secret_ref.is_none()) {
+        let endpoint = Endpoint::Api(format!("{public_url}/api/rooms/{localpart}"));
+        secrets.push(secret(api.token(&resource), (API_ANNOTATION, resource.clone()), endpoint));
+    }
+    secrets
 }
 
 /// Creates, updates or empties the Secrets of the room `item`. Returns why the room cannot be applied, if that fails.
 pub async fn ensure(ctx: &Context, item: &Item) -> Result<(), Refusal> {
-    let Details::Room { webhook_secrets, used_secrets: Some(used), .. } = &item.details else { return Ok(()) };
+    let Details::Room { token_secrets, used_secrets: Some(used), .. } = &item.details else { return Ok(()) };
     let namespace = &item.name.namespace;
-    let refusal =
-        |reason, message: String| Refusal { reason, message: sanitise_message(&format!("spec.webhooks: {message}")) };
+    let refusal = |reason, message: String| Refusal { reason, message: sanitise_message(&message) };
     if let Err(error) = empty_unused(ctx, &item.name, used).await {
-        let message = format!("cannot end the tokens of removed webhooks: {}; retrying", error.user_message());
+        let message = format!("cannot end the tokens that the spec no longer has: {}; retrying", error.user_message());
         return Err(refusal(Reason::ApplyFailed, message));
     }
-    for wanted in webhook_secrets {
+    for wanted in token_secrets {
         let name = &wanted.token.name;
+        let (field, remedy) = match wanted.endpoint {
+            Endpoint::Webhook(_) => ("spec.webhooks", "delete it, rename the webhook, or use tokenSecretRef"),
+            Endpoint::Api(_) => ("spec.api", "use tokenSecretRef, or delete the Secret if nothing needs it"),
+        };
         let Some(existing) = ctx.secret(&(namespace.clone(), name.clone())) else { continue };
-        if existing.as_ref().is_some_and(|secret| !wanted.is_same_webhook(secret)) {
-            let remedy = "delete it, rename the webhook, or use tokenSecretRef";
+        if existing.as_ref().is_some_and(|secret| !wanted.has_same_purpose(secret)) {
             return Err(refusal(
                 Reason::ForeignObject,
-                format!("Secret {name} exists and was not generated for it; {remedy}"),
+                format!("{field}: Secret {name} exists and was not generated for it; {remedy}"),
             ));
         }
-        ctx.webhook_secrets.insert(&item.name, name).await;
+        ctx.token_secrets.insert(&item.name, name).await;
         match wanted.write(ctx, namespace, existing.as_deref()).await {
             // After a conflict, the watch delivers the other write, which queues the room again.
             Err(error) if !error.is_conflict() => {
-                let message = format!("cannot write Secret {name}: {}; retrying", error.user_message());
+                let message = format!("{field}: cannot write Secret {name}: {}; retrying", error.user_message());
                 return Err(refusal(Reason::ApplyFailed, message));
             }
             _ => {}
@@ -114,18 +130,19 @@ pub async fn ensure(ctx: &Context, item: &Item) -> Result<(), Refusal> {
 
 /// Removes the tokens that were generated for `room` and are not in a `used` Secret.
 async fn empty_unused(ctx: &Context, room: &ObjectName, used: &BTreeSet<String>) -> Result<(), WriteError> {
-    for name in ctx.webhook_secrets.of_room(&ctx.writer, room).await?.difference(used) {
+    for name in ctx.token_secrets.of_room(&ctx.writer, room).await?.difference(used) {
         if index::is_generated_for(&ctx.writer, room, name).await? {
             ctx.writer.patch_child::<Secret>(&room.namespace, name, &json!({"data": null})).await?;
         }
-        ctx.webhook_secrets.remove(room, name).await;
+        ctx.token_secrets.remove(room, name).await;
     }
     Ok(())
 }
 
-impl WebhookSecret {
-    fn is_same_webhook(&self, secret: &Secret) -> bool {
-        secret.annotations().get(ANNOTATION) == self.metadata.annotations.as_ref().and_then(|own| own.get(ANNOTATION))
+impl TokenSecret {
+    fn has_same_purpose(&self, secret: &Secret) -> bool {
+        let own = |key: &str| self.metadata.annotations.as_ref()?.get(key);
+        [WEBHOOK_ANNOTATION, API_ANNOTATION].into_iter().all(|key| secret.annotations().get(key) == own(key))
     }
 
     /// Returns the token in `secret`, unless it was issued for a deleted room of the same name.
@@ -142,13 +159,15 @@ impl WebhookSecret {
             Some(token) => String::from_utf8_lossy(&token.0).into_owned(),
             None => new_token()?,
         };
-        let data = [
-            ("url", format!("{}/{}", self.url_without_token, escaped(&token))),
-            ("urlWithoutToken", self.url_without_token.clone()),
-            (self.token.key.as_str(), token),
-        ];
-        let data = data.map(|(key, text)| (key.to_owned(), ByteString(text.into_bytes())));
-        let wanted = Secret { metadata: self.metadata.clone(), data: Some(data.into()), ..Secret::default() };
+        let urls = match &self.endpoint {
+            Endpoint::Webhook(url) => {
+                vec![("url", format!("{url}/{}", escaped(&token))), ("urlWithoutToken", url.clone())]
+            }
+            Endpoint::Api(url) => vec![("url", url.clone())],
+        };
+        let entries = urls.into_iter().chain([(self.token.key.as_str(), token)]);
+        let data = entries.map(|(key, text)| (key.to_owned(), ByteString(text.into_bytes()))).collect();
+        let wanted = Secret { metadata: self.metadata.clone(), data: Some(data), ..Secret::default() };
         let Some(existing) = existing else { return ctx.writer.create(namespace, &wanted).await };
         let mut body = json!(wanted);
         let issued = format!("{}/{}", existing.uid().unwrap_or_default(), self.room_uid);
