@@ -12,10 +12,10 @@ use jid::{BareJid, FullJid};
 use warren_accounts::{Accounts, Database, Exchange, Host, Receipt, Threads};
 use warren_gateway::{Login, Reachability, SaslStep};
 use warren_model::clock_guard::Reading;
-use warren_model::notification::PageReport;
+use warren_model::notification::{PageReached, PageReport};
 use warren_model::people::{Names, People};
 use warren_model::push::Push;
-use warren_model::{Blocklists, Groups, UnixMs};
+use warren_model::{Blocklists, Groups};
 use warren_node::Input;
 use warren_store::accounts::AccountStore;
 use warren_store::files::FileStore;
@@ -149,8 +149,8 @@ impl Host for NodeHost {
         self.push.enqueue(push, receipt);
     }
 
-    fn report_page_reached(&self, room: BareJid, due: UnixMs, users: Vec<BareJid>) -> BoxFuture<'_, ()> {
-        self.submit(Input::PageReached { room, due, users })
+    fn report_page_reached(&self, reached: PageReached) -> BoxFuture<'_, ()> {
+        self.submit(Input::PageReached(reached))
     }
 
     fn report_page(&self, room: BareJid, report: PageReport) -> BoxFuture<'_, ()> {

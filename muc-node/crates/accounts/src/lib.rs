@@ -61,7 +61,7 @@ use warren_admin::ErrorKind;
 pub use warren_crds::password::MIN_PASSWORD_CHARS;
 pub use warren_gateway::account::Avatar;
 use warren_model::clock_guard::Reading;
-use warren_model::notification::PageReport;
+use warren_model::notification::{PageReached, PageReport};
 use warren_model::people::{Names, People};
 use warren_model::push::Push;
 use warren_model::{Blocklists, ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
@@ -226,8 +226,8 @@ pub trait Host: Send + Sync {
     fn forward(&self, stanza: Stanza);
     /// Queues a notification for a push service. A page comes with a receipt.
     fn push(&self, push: Push, receipt: Option<Receipt>);
-    /// Tells a room that its page has reached a device of each of `users`.
-    fn report_page_reached(&self, room: BareJid, due: UnixMs, users: Vec<BareJid>) -> BoxFuture<'_, ()>;
+    /// Tells a room that its page has reached some devices.
+    fn report_page_reached(&self, reached: PageReached) -> BoxFuture<'_, ()>;
     /// Passes the outcome of a page to its room.
     fn report_page(&self, room: BareJid, report: PageReport) -> BoxFuture<'_, ()>;
     /// Counts a notification whose recipients could not be looked up.

@@ -64,8 +64,8 @@ impl Host for Recorder {
         self.pushes.lock().unwrap().push(push);
     }
 
-    fn report_page_reached(&self, _: BareJid, due: UnixMs, users: Vec<BareJid>) -> BoxFuture<'_, ()> {
-        self.reached.lock().unwrap().push((due, users));
+    fn report_page_reached(&self, reached: PageReached) -> BoxFuture<'_, ()> {
+        self.reached.lock().unwrap().push((reached.due, reached.users));
         Box::pin(async {})
     }
 

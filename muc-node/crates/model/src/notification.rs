@@ -42,6 +42,49 @@ pub struct Notification {
     pub attempt: u8,
     /// The number of combined messages or alerts. The other fields describe one of them.
     pub count: u64,
+    /// Set for every page, also for an urgent message, and for the end of one.
+    pub alert: Option<PagedAlert>,
+}
+
+/// The alerts of a page.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct PagedAlert {
+    /// What the page's button acknowledges: at most 16 scopes, separated by spaces. They cover no later alert.
+    pub scope: String,
+    /// ntfy's sequence id: 16 hexadecimal digits, which are equal on all sites. Two pages that should both ring differ
+    /// in this, or in [`Notification::attempt`].
+    pub sequence: String,
+    /// The name of the alerting rule. Empty for an urgent message.
+    pub name: String,
+    /// See [`Notification::is_clearing`].
+    pub has_ended: bool,
+    /// What the room logs once a device has the page.
+    pub attempts: Vec<PagedAttempt>,
+    /// What happens to a phone that the recipients also have on the room's equal sites.
+    pub shared_phone: Turn,
+}
+
+/// The alerts of a page that are at the same point of their schedule.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PagedAttempt {
+    /// Scopes, separated by spaces.
+    pub scope: String,
+    /// Starts at 1.
+    pub number: u64,
+    /// Changes when the pages start again, after a withdrawal or a hand-over.
+    pub round: u64,
+}
+
+/// Whether it is this site's turn to ring a phone.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Turn {
+    /// It rings.
+    #[default]
+    Now,
+    /// Another site goes first. The page stays due, and the room requests it again after this time.
+    After(Duration),
+    /// It has rung for all of these alerts.
+    Taken,
 }
 
 impl Notification {
@@ -61,7 +104,14 @@ impl Notification {
             names_recipient: false,
             attempt: 1,
             count: 0,
+            alert: None,
         }
+    }
+
+    /// Whether this only removes the pages with its [`PagedAlert::sequence`] from ntfy, because their alerts have ended.
+    /// It is not urgent, has no id and no text, and its `attempt` is the highest that was paged.
+    pub fn is_clearing(&self) -> bool {
+        self.alert.as_ref().is_some_and(|alert| alert.has_ended)
     }
 
     /// See [`Self::expired_login`].
@@ -107,4 +157,17 @@ pub struct PageReport {
     /// The time after which the room requests the page again. `None` if the push service of each device has taken it,
     /// or if there is nothing to deliver.
     pub retry_after: Option<Duration>,
+}
+
+/// A page that the push service of one device of each user has taken. It precedes their [`PageReport`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PageReached {
+    /// The request's [`PushRequest::notification`].
+    pub page: Arc<Notification>,
+    /// The request's [`PushRequest::due`].
+    pub due: UnixMs,
+    /// The recipients.
+    pub users: Vec<BareJid>,
+    /// Whether the devices are ntfy topics, rather than browsers.
+    pub is_ntfy: bool,
 }

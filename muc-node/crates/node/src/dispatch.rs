@@ -44,8 +44,9 @@ impl Node {
             Input::Read(read, result) => self.handle_read_result(read, result, now),
             Input::Store(completions) => self.handle_completions(completions, now),
             Input::Paged(room, report) => self.host.report_page(&room, warren_room::Input::Paged(report), now),
-            Input::PageReached { room, due, users } => {
-                self.host.report_page(&room, warren_room::Input::PageReached { due, users }, now);
+            Input::PageReached(reached) => {
+                let room = reached.page.room.clone();
+                self.host.report_page(&room, warren_room::Input::PageReached(reached), now);
             }
             Input::Change { call, change } => self.calls(now).submit(call, change),
             Input::RequestReports { call, objects } => {

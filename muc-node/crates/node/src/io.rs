@@ -6,7 +6,7 @@ use std::sync::Arc;
 use jid::BareJid;
 use warren_control::{Change, ObjectReport};
 use warren_model::capacity::StoreSpace;
-use warren_model::notification::{PageReport, PushRequest};
+use warren_model::notification::{PageReached, PageReport, PushRequest};
 use warren_model::people::{Names, PeerLists};
 use warren_model::{
     Batch, Blocklists, ClusterView, Completion, Groups, Incarnation, Lane, NamedStandby, ObjectName, Path, Query,
@@ -103,14 +103,7 @@ pub enum Input {
     /// An outcome of a page that this room has requested with [`Request::Push`].
     Paged(BareJid, PageReport),
     /// See [`warren_room::Input::PageReached`].
-    PageReached {
-        /// The room that has requested the page.
-        room: BareJid,
-        /// The request's `due`.
-        due: UnixMs,
-        /// Some of its recipients.
-        users: Vec<BareJid>,
-    },
+    PageReached(PageReached),
     /// A call to apply or remove a configuration object. Results in a [`Request::CallResult`].
     Change {
         /// The call's id, which is returned with the result.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::PeeringEvent;
-use warren_model::notification::{PageReport, PushRequest};
+use warren_model::notification::{PageReached, PageReport, PushRequest};
 use warren_model::recovery::RoomProgress;
 use warren_model::{Generation, Query, QueryResult, RoomConfig, Row, Seq, UnixMs};
 use warren_xmpp::Stanza;
@@ -86,12 +86,7 @@ pub enum Input {
     /// The outcome of an [`Effect::Push`] for a page.
     Paged(PageReport),
     /// A page has reached one device of each of these users. It stays due for the others until [`Input::Paged`].
-    PageReached {
-        /// The request's `due`.
-        due: UnixMs,
-        /// Some of its recipients.
-        users: Vec<BareJid>,
-    },
+    PageReached(PageReached),
     /// The time given by [`crate::Room::next_deadline`] has been reached.
     Tick,
     /// The room's FederatedRoom was deleted with `deletionPolicy: Destroy` (XEP-0045 10.9).

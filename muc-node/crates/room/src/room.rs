@@ -223,7 +223,7 @@ impl Room {
                 }
             }
             Input::Paged(report) => feature::push::on_report(self, &report),
-            Input::PageReached { due, users } => feature::push::on_reached(self, due, &users),
+            Input::PageReached(reached) => feature::push::on_reached(self, &reached),
             Input::Tick => {
                 grace::expire_down_domains(self);
                 pending_joins::answer_due(self);

@@ -40,7 +40,9 @@ impl Choices {
 
     pub fn allow(&self, notification: &Notification, reason: Reason) -> bool {
         let has_level = |level| self.rooms(level).any(|room| room == notification.room.as_str());
-        if self.0.has("dnd", NS) {
+        if notification.is_clearing() {
+            true
+        } else if self.0.has("dnd", NS) {
             notification.is_urgent && self.allow_pages()
         } else if reason == Reason::Follower {
             has_level("all")

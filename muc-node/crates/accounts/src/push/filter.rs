@@ -32,6 +32,8 @@ pub(super) fn select(
     let local = recipients.iter().filter(|(user, _)| *user.domain().as_str() == *clients.domain);
     let mut audience = Audience(local.map(|(user, reason)| (name_of(user), *reason)).collect());
     let mut targets = targets::read(db, &audience.names(), settings)?;
+    // A browser must show every push, so it cannot take one that removes a page.
+    targets.retain(|(_, target)| !notification.is_clearing() || matches!(target, Target::Ntfy { .. }));
     if targets.is_empty() {
         return Ok(Vec::new());
     }

@@ -11,7 +11,7 @@ use jid::BareJid;
 use tokio::sync::Notify;
 use tokio::time::{interval, sleep};
 use warren_model::UnixMs;
-use warren_model::notification::{Notification, PageReport};
+use warren_model::notification::{Notification, PageReached, PageReport, Turn};
 use warren_model::push::Target;
 use warren_os::clock;
 
@@ -35,8 +35,8 @@ pub(super) struct Pages {
 struct Ledger {
     pacer: Pacer,
     partial: HashMap<Recipient, PartialDelivery>,
-    /// The users who have a page on some device, by room and `due`.
-    reached: BTreeMap<(BareJid, UnixMs), Vec<BareJid>>,
+    /// By the address of the page, which the value keeps alive, and by [`PageReached::is_ntfy`].
+    reached: BTreeMap<(usize, bool), PageReached>,
     /// By room, `due` and `retry_after`.
     reports: BTreeMap<(BareJid, UnixMs, Option<Duration>), Vec<BareJid>>,
 }
@@ -83,7 +83,8 @@ impl Pages {
             self.report(&page.room, due, Some(wait), [user.clone()]);
             return None;
         }
-        let attempt = Attempt { pages: self.clone(), recipient, due, retry_after: Mutex::default() };
+        let attempt =
+            Attempt { pages: self.clone(), recipient, page: page.clone(), due, retry_after: Mutex::default() };
         Some(Receipt::new(Arc::new(attempt)))
     }
 
@@ -103,6 +104,7 @@ impl Pages {
 struct Attempt {
     pages: Arc<Pages>,
     recipient: Recipient,
+    page: Arc<Notification>,
     due: UnixMs,
     /// The shortest wait of the receipts that have failed.
     retry_after: Mutex<Option<Duration>>,
@@ -138,16 +140,25 @@ impl Receipt {
         Self { attempt, retry_after: Some(PAGE_RETRY_DELAY) }
     }
 
-    /// Returns a further receipt for the same recipient, unless `device` already has the page.
+    /// Returns a further receipt for the same recipient, unless `device` already has the page or is left to
+    /// another site.
     pub(super) fn for_device(&self, device: &Target) -> Option<Self> {
-        let Attempt { pages, recipient, due, .. } = &*self.attempt;
-        let has_page = pages.ledger().devices_with(recipient, *due).any(|other| other == device);
-        (!has_page).then(|| Self::new(self.attempt.clone()))
+        let Attempt { pages, recipient, page, due, .. } = &*self.attempt;
+        if pages.ledger().devices_with(recipient, *due).any(|other| other == device) {
+            return None;
+        }
+        let receipt = Self::new(self.attempt.clone());
+        match (device, page.alert.as_ref().map(|alert| alert.shared_phone)) {
+            (Target::Ntfy { .. }, Some(Turn::After(wait))) => receipt.postpone(wait),
+            (Target::Ntfy { .. }, Some(Turn::Taken)) => receipt.dismiss(),
+            _ => return Some(receipt),
+        }
+        None
     }
 
     /// Records that the service of `device` has taken the page.
     pub fn confirm(self, device: &Target) {
-        let Attempt { pages, recipient, due, .. } = &*self.attempt;
+        let Attempt { pages, recipient, page, due, .. } = &*self.attempt;
         let mut ledger = pages.ledger();
         let partial = ledger.partial.entry(recipient.clone()).or_default();
         partial.used_at = clock::boot();
@@ -155,7 +166,10 @@ impl Receipt {
             Some((_, taken)) => *taken = (*due).max(*taken),
             None => partial.devices.push((device.clone(), *due)),
         }
-        ledger.reached.entry((recipient.room.clone(), *due)).or_default().push(recipient.user.clone());
+        let is_ntfy = matches!(device, Target::Ntfy { .. });
+        let reached = || PageReached { page: page.clone(), due: *due, users: Vec::new(), is_ntfy };
+        let key = (Arc::as_ptr(page).addr(), is_ntfy);
+        ledger.reached.entry(key).or_insert_with(reached).users.push(recipient.user.clone());
         drop(ledger);
         pages.reported.notify_one();
         self.dismiss();
@@ -186,10 +200,12 @@ pub(crate) async fn send_reports(accounts: Accounts) {
     loop {
         tokio::select! {
             () = pages.reported.notified() => {
-                let reached = mem::take(&mut pages.ledger().reached);
-                let reports = mem::take(&mut pages.ledger().reports);
-                for ((room, due), users) in reached {
-                    accounts.0.host.report_page_reached(room, due, users).await;
+                let (reached, reports) = {
+                    let mut ledger = pages.ledger();
+                    (mem::take(&mut ledger.reached), mem::take(&mut ledger.reports))
+                };
+                for reached in reached.into_values() {
+                    accounts.0.host.report_page_reached(reached).await;
                 }
                 for ((room, due, retry_after), users) in reports {
                     accounts.0.host.report_page(room, PageReport { due, users, retry_after }).await;

@@ -37,6 +37,7 @@ fn notification() -> Notification {
         is_anonymous: false,
         attempt: 1,
         count: 1,
+        alert: None,
     }
 }
 

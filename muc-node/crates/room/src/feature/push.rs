@@ -16,7 +16,7 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_model::fault::injected;
 use warren_model::gcra::{Gcra, Keyed, Rate};
-use warren_model::notification::{Notification, PageReport, PushRequest, Reason};
+use warren_model::notification::{Notification, PageReached, PageReport, PushRequest, Reason};
 use warren_model::{QueryResult, UnixMs};
 use warren_xmpp::Content;
 
@@ -97,8 +97,8 @@ pub(crate) fn on_report(room: &mut Room, report: &PageReport) {
     room.features.push.pages.on_report(report, room.outbox.now().mono);
 }
 
-pub(crate) fn on_reached(room: &mut Room, due: UnixMs, users: &[BareJid]) {
-    room.features.push.pages.on_reached(due, users);
+pub(crate) fn on_reached(room: &mut Room, reached: &PageReached) {
+    room.features.push.pages.on_reached(reached.due, &reached.users);
 }
 
 /// Handles a message that has been logged and broadcast. Pages follow from the alerts instead.

@@ -114,6 +114,7 @@ pub(super) mod tests {
             is_anonymous: false,
             attempt: 1,
             count: 1,
+            alert: None,
         }
     }
 

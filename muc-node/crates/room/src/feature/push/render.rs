@@ -70,6 +70,7 @@ fn unlogged(view: RoomView<'_>, author: &Jid, nick: &str, text: String, is_anony
         names_recipient: false,
         attempt: 1,
         count: 1,
+        alert: None,
     }
 }
 

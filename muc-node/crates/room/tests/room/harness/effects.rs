@@ -4,7 +4,7 @@ use std::ops::Deref;
 use std::time::Duration;
 
 use jid::Jid;
-use warren_model::notification::PageReport;
+use warren_model::notification::{PageReached, PageReport, Turn};
 use warren_model::{LogRow, Row};
 use warren_room::Effect;
 use warren_xmpp::broadcast::{Broadcast, Output};
@@ -65,6 +65,18 @@ impl Effects {
             Some(PageReport { due: request.due?, users, retry_after })
         };
         self.iter().filter_map(report).collect()
+    }
+
+    /// What the accounts report once one kind of device has each of the pages.
+    pub fn pages_reached(&self, is_ntfy: bool) -> Vec<PageReached> {
+        let reached = |effect: &Effect| {
+            let Effect::Push(request) = effect else { return None };
+            let page = request.notification.clone();
+            let is_skipped = is_ntfy && page.alert.as_ref().is_some_and(|alert| alert.shared_phone != Turn::Now);
+            let users = request.recipients.iter().map(|(user, _)| user.clone()).collect();
+            (!is_skipped).then_some(PageReached { page, due: request.due?, users, is_ntfy })
+        };
+        self.iter().filter_map(reached).collect()
     }
 
     /// The name of the exceeded limit, for each action that the room refused because of a limit.

@@ -86,8 +86,10 @@ fn new_page_omits_what_has_reached_one_device_and_the_retry_for_the_other_has_al
     room.reports_pages = false;
     let mut fail_on_one_device = |cause: fn(&mut RoomHarness) -> Effects| {
         let effects = cause(&mut room);
+        for reached in effects.pages_reached(false) {
+            room.handle(Input::PageReached(reached));
+        }
         for report in effects.page_reports(Some(5 * SECOND)) {
-            room.handle(Input::PageReached { due: report.due, users: report.users.clone() });
             room.handle(Input::Paged(report));
         }
         let to_bob = |request: &&PushRequest| request.recipients.iter().any(|(user, _)| *user == account("bob"));
