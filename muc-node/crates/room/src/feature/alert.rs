@@ -106,6 +106,7 @@ impl Alerts {
     /// Starts the pages of those alerts that need them.
     fn start_pages(&mut self, ids: impl IntoIterator<Item = Id>, view: RoomView<'_>) {
         for id in ids.into_iter().filter(|id| self.set.state(*id) == Some(State::Paging)) {
+            self.holds.remove(id);
             if self.schedule.start(id, view.now) {
                 self.rescheduled.insert(id);
             }
@@ -160,22 +161,21 @@ pub(super) fn on_publish(room: &mut Room, logged: &DecodedRow, content: &Content
 
 fn fold_logged(room: &mut Room, logged: &DecodedRow, message: &Message, content: &Content) {
     let Some(author) = logged.row.jid.as_ref().filter(|author| !is_guest_of_any_site(author)) else { return };
-    let must_wait = overtaking::must_wait(room, logged);
+    let wait = overtaking::wait_for(room, logged);
     let Parts { view, features, .. } = room.split();
     let alerts = &mut features.alerts;
     let mut entries = wire::parse_logged(view, logged, message, author, content);
     // The other sites have forgotten an alert of this age, so its end may never have been logged.
-    if must_wait && view.info.site().expiry_time(view.now.wall).since(logged.written_at()) > Set::MAX_AGE {
+    if wait.is_some() && view.info.site().expiry_time(view.now.wall).since(logged.written_at()) > Set::MAX_AGE {
         entries.retain(|entry| !matches!(entry, Entry::Fired(_)));
     }
     let touched = alerts.fold(&entries, arrival(view));
     if let Some(scope) = wire::scope(content).filter(|scope| alerts.set.clamp(*scope).is_some()) {
         alerts.messages.add(scope, view.info, logged, message, content);
     }
-    if must_wait {
-        alerts.holds.add(logged.row.ingress.as_ref(), touched, view.now.mono);
-    } else {
-        alerts.start_pages(touched, view);
+    match wait {
+        Some(wait) => alerts.hold(wait, touched, content, view),
+        None => alerts.start_pages(touched, view),
     }
 }
 
@@ -241,9 +241,8 @@ pub(crate) fn settle(room: &mut Room) {
     let never_stops = injected(room.hooks.faults().pages_never_stop);
     let has_peers = room.federation.peers().next().is_some();
     let mut holds = std::mem::take(&mut room.features.alerts.holds);
-    let is_catching_up = |peer: Option<&BareJid>| overtaking::is_catching_up(room, peer);
-    let awaited_ends = || room.topology().awaited_ends(&room.features.alerts.set);
-    let released = holds.release(room.outbox.now().mono, has_peers, is_catching_up, awaited_ends);
+    let expects_entries = || overtaking::expects_entries(room);
+    let released = holds.release(room.outbox.now().mono, &room.features.alerts.set, has_peers, expects_entries);
     let Parts { view, features, outbox, .. } = room.split();
     let alerts = &mut features.alerts;
     alerts.holds = holds;

@@ -9,7 +9,6 @@
 //! With each of them, the state of another part changes only through the functions that this part exports.
 
 use jid::{BareJid, Jid};
-use warren_alerts::Set;
 use warren_federation::Policy;
 use warren_model::Now;
 use warren_xmpp::broadcast::PeerClass;
@@ -22,6 +21,7 @@ use super::removal::Erasures;
 use super::sharing::Offers;
 use super::status::DeliveryStatus;
 use super::{FederationState, PeerFeatures, Topology};
+use crate::feature::alert::Alerts;
 use crate::room::Room;
 use crate::state::{Affiliations, Delivery, Occupants, Outbox, RoomInfo, RoomLog, RoomView, TestHooks};
 
@@ -76,7 +76,7 @@ pub(crate) struct Sender<'a> {
     pub(super) log: &'a RoomLog,
     pub(super) occupants: &'a Occupants,
     pub(super) affiliations: &'a Affiliations,
-    pub(super) alerts: &'a Set,
+    pub(super) alerts: &'a Alerts,
     pub(super) hooks: &'a TestHooks,
     pub(super) delivery: &'a mut Delivery,
     pub(super) federation: &'a mut FederationState,
@@ -195,7 +195,7 @@ impl Room {
             features,
             ..
         } = self;
-        let alerts = features.alerts.set();
+        let alerts = &features.alerts;
         Sender { info, log, occupants, affiliations, alerts, hooks, delivery, federation, peer_features, outbox }
     }
 

@@ -35,7 +35,6 @@ mod unlogged;
 mod watermarks;
 
 pub(super) use early::{EarlyCopies, Overtaking, accepts_early_copies};
-pub(super) use ended::EndedEntries;
 pub(super) use held_messages::HeldMessages;
 pub(crate) use inbound::advanced_subject_time;
 pub use ingest::digest;

@@ -23,7 +23,7 @@ use super::removal::RemoteBans;
 use super::repair::RecoveredIds;
 use super::resumption::{Continuity, Covered};
 use super::sequence::{
-    EarlyCopies, EndedEntries, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue, Watermarks,
+    EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue, Watermarks,
 };
 use super::sharing::{Disclosure, SharingState};
 use super::status::Outages;
@@ -60,7 +60,6 @@ pub(crate) struct FederationState {
     pub(super) watermarks: Watermarks,
     pub(super) replica: ReplicaQueue,
     pub(super) early: Overtaking,
-    pub(super) ended: EndedEntries,
     pub(super) held: HeldMessages,
     pub(super) receipts: Receipts,
     pub(super) unheard: RecentReports,

@@ -1,92 +1,93 @@
 //! Postpones the first page of an alert whose end may still be on its way from another site.
+//!
+//! An alert waits while the room is catching up, or while it lacks an end that a peer has announced, but for at most
+//! [`MAX_HOLD`].
 
-use std::cell::LazyCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use jid::BareJid;
-use warren_alerts::Id;
+use warren_alerts::{Id, Set, State};
+use warren_model::Seq;
 
-/// A catch-up that never ends must not keep an alert from paging.
 const MAX_HOLD: Duration = Duration::from_mins(10);
-/// Any load may be a restore. The stored peerings then look up to date until the peers have responded.
-const HOLD_AFTER_LOAD: Duration = Duration::from_secs(30);
-/// A catch-up that brings nothing for this long is waiting for a site or a timer.
+/// A catch-up that brings nothing for this long is waiting for a site or a timer, and counts as ended.
 const MAX_SILENCE: Duration = Duration::from_secs(30);
-/// A catch-up can end by a timeout, which is no input of its own.
-const CHECK_INTERVAL: Duration = Duration::from_secs(2);
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Cause {
-    Load,
-    /// The entries have come from this peer. `None` for the site's own ones, which a recovery returns.
-    CatchUp(Option<BareJid>),
-}
+/// A catch-up can end by a timeout, which is no input of its own. A check visits every held alert.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug)]
 struct Hold {
-    alerts: BTreeSet<Id>,
     until: Duration,
+    is_end_announced: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Holds {
-    by_cause: BTreeMap<Cause, Hold>,
-    checked_at: Duration,
-    /// When the last recovered or held entry arrived.
+    by_alert: BTreeMap<Id, Hold>,
+    /// The position of the last entry that has arrived with `<ended/>`.
+    pub ended_entry: Option<Seq>,
+    /// Any load may be a restore, after which the stored peerings look up to date. It therefore starts a catch-up.
+    loaded_at: Option<Duration>,
+    /// When a catch-up has last brought an entry.
     progressed_at: Duration,
+    next_check: Duration,
 }
 
 impl Holds {
     /// `alerts` need a page, and have had none.
-    pub fn after_load(alerts: BTreeSet<Id>, now: Duration) -> Self {
-        let by_cause = BTreeMap::from([(Cause::Load, Hold { alerts, until: now + HOLD_AFTER_LOAD })]);
-        Self { by_cause, checked_at: now, progressed_at: now }
+    pub fn after_load(alerts: Vec<Id>, now: Duration) -> Self {
+        let mut holds = Self { loaded_at: Some(now), ..Self::default() };
+        for id in alerts {
+            holds.add(id, false, now);
+        }
+        holds
     }
 
     pub fn is_after_load(&self) -> bool {
-        self.by_cause.contains_key(&Cause::Load)
+        self.loaded_at.is_some()
+    }
+
+    pub fn is_end_announced(&self, id: Id) -> bool {
+        self.by_alert.get(&id).is_some_and(|hold| hold.is_end_announced)
     }
 
     pub fn note_progress(&mut self, now: Duration) {
         self.progressed_at = now;
     }
 
-    pub fn add(&mut self, peer: Option<&BareJid>, alerts: Vec<Id>, now: Duration) {
-        self.note_progress(now);
-        if !alerts.is_empty() {
-            let hold = || Hold { alerts: BTreeSet::new(), until: now + MAX_HOLD };
-            self.by_cause.entry(Cause::CatchUp(peer.cloned())).or_insert_with(hold).alerts.extend(alerts);
-        }
+    pub fn add(&mut self, id: Id, is_end_announced: bool, now: Duration) {
+        let hold = self.by_alert.entry(id).or_insert(Hold { until: now + MAX_HOLD, is_end_announced });
+        hold.is_end_announced |= is_end_announced;
+    }
+
+    pub fn remove(&mut self, id: Id) {
+        self.by_alert.remove(&id);
     }
 
     /// Returns the alerts that need wait no longer.
     pub fn release(
         &mut self,
         now: Duration,
+        set: &Set,
         has_peers: bool,
-        is_catching_up: impl Fn(Option<&BareJid>) -> bool,
-        awaited_ends: impl FnOnce() -> BTreeSet<Id>,
+        expects_entries: impl FnOnce() -> bool,
     ) -> Vec<Id> {
-        self.checked_at = now;
-        let awaited_ends = LazyCell::new(awaited_ends);
-        let mut released = Vec::new();
-        self.by_cause.retain(|cause, hold| {
-            let may_learn_more = match cause {
-                Cause::Load => has_peers,
-                Cause::CatchUp(peer) => now < self.progressed_at + MAX_SILENCE && is_catching_up(peer.as_ref()),
-            };
-            let is_overdue = hold.until <= now;
-            if may_learn_more && !is_overdue {
-                return true;
-            }
-            released.extend(hold.alerts.extract_if(.., |id| is_overdue || !awaited_ends.contains(id)));
-            !hold.alerts.is_empty()
-        });
-        released
+        if self.deadline().is_none_or(|due| now < due) {
+            return Vec::new();
+        }
+        self.next_check = now + CHECK_INTERVAL;
+        let is_recent = |time: Duration| now < time + MAX_SILENCE;
+        self.loaded_at.take_if(|time| !has_peers || !is_recent(*time));
+        let is_catching_up = self.is_after_load() || is_recent(self.progressed_at) && expects_entries();
+        let must_wait = |id: Id, hold: &Hold| {
+            // The announced end may be an acknowledgement that has been withdrawn since, and would then never show.
+            let may_end = is_catching_up || hold.is_end_announced && !set.has_withdrawal(id);
+            may_end && now < hold.until && set.state(id) == Some(State::Paging)
+        };
+        self.by_alert.extract_if(.., |id, hold| !must_wait(*id, hold)).map(|(id, _)| id).collect()
     }
 
     pub fn deadline(&self) -> Option<Duration> {
-        (!self.by_cause.is_empty()).then_some(self.checked_at + CHECK_INTERVAL)
+        (self.is_after_load() || !self.by_alert.is_empty()).then_some(self.next_check)
     }
 }

@@ -141,7 +141,6 @@ impl Federation<'_> {
         self.room.removal().continue_departures();
         self.room.repair().continue_repairs();
         self.room.sequence().forget_early_arrivals();
-        self.room.sender().sequence().forget_ended_entries();
         self.room.files().continue_transfers();
         let progressed = self.room.peer_features.transfers.take_progressed();
         self.room.status().maintain_status(&progressed);

@@ -17,7 +17,7 @@ use warren_xmpp::{ChildRef, Content, El, Stanza, ns};
 use super::inbound::advanced_subject_time;
 use super::{Sequence, replica};
 use crate::attachment;
-use crate::feature::{Moderation, is_reserved_element, message, retract, webhook};
+use crate::feature::{Moderation, alert, is_reserved_element, message, retract, webhook};
 use crate::federation::Peering;
 use crate::federation::admission::{self, Candidate, Kind, Route};
 use crate::federation::attachments::attach_files;
@@ -156,7 +156,7 @@ impl Sequence<'_> {
             }),
         };
         if fmuc.has_ended {
-            self.room.federation.ended.insert(self.room.log.head().next(), peer, &content, self.now.mono);
+            alert::overtaking::announce_end(self.room);
         }
         let logged = self.room.append_as_of(entry, full_archive.then_some(sent_at));
         attach_files(self.room, &logged, &file_source);

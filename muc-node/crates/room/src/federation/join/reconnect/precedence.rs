@@ -5,13 +5,13 @@
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_alerts::Set;
 use warren_federation::wire;
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::broadcast::{Output, Precedence};
 use warren_xmpp::{El, ns};
 
 use super::peerings_at;
+use crate::feature::alert::Alerts;
 use crate::feature::urgent;
 use crate::federation::join::JoinSender;
 use crate::federation::{FederationState, Peering};
@@ -51,7 +51,7 @@ impl SyncPrecedence {
 /// The highest precedence that the room's undelivered messages for the site `remote` call for.
 pub fn precedence_at(room: &Room, remote: &str) -> Precedence {
     peerings_at(room, remote)
-        .map(|(peer, peering)| own_precedence(&room.federation, &room.log, room.features.alerts.set(), peer, peering))
+        .map(|(peer, peering)| own_precedence(&room.federation, &room.log, &room.features.alerts, peer, peering))
         .max()
         .unwrap_or_default()
 }
@@ -59,7 +59,7 @@ pub fn precedence_at(room: &Room, remote: &str) -> Precedence {
 fn own_precedence(
     state: &FederationState,
     log: &RoomLog,
-    alerts: &Set,
+    alerts: &Alerts,
     peer: &BareJid,
     peering: &Peering,
 ) -> Precedence {

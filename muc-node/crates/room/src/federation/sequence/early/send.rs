@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_alerts::Set;
 use warren_federation::{EarlyOffer, EarlySignal, ReadId, Record, wire};
 use warren_model::{PeeringState, Query, QueryResult, RoomInstance, Seq};
 use warren_xmpp::broadcast::PeerClass;
@@ -15,6 +14,7 @@ use super::Candidate;
 use super::arrivals::MAX_ARRIVALS;
 use super::candidates::Priority;
 use crate::feature::acknowledgement::MAX_ACKNOWLEDGEMENT_BYTES;
+use crate::feature::alert::Alerts;
 use crate::federation::sequence::SequenceSender;
 use crate::federation::{FederationState, Peering, render};
 use crate::payload::Payload;
@@ -94,13 +94,18 @@ impl EarlyCopies {
 
 impl FederationState {
     /// Whether a message that pages, or the end of an alert, has reached the peer neither early nor in sequence.
-    pub(in crate::federation) fn has_urgent_message_for(&self, peer: &BareJid, peering: &Peering, set: &Set) -> bool {
+    pub(in crate::federation) fn has_urgent_message_for(
+        &self,
+        peer: &BareJid,
+        peering: &Peering,
+        alerts: &Alerts,
+    ) -> bool {
         let priorities = [Priority::Urgent, Priority::Acknowledgement, Priority::Alert];
         priorities.into_iter().flat_map(|priority| self.early.with_priority(priority)).any(|(seq, candidate)| {
             candidate.ingress.as_ref() != Some(peer)
                 && candidate.turn.is_none_or(|turn| turn > peering.row().tx_acked)
                 && !peering.parts.early.is_stored(*seq)
-                && !self.ended.has_ended(*seq, &candidate.alerts, set)
+                && !alerts.have_ended(&candidate.alerts)
         })
     }
 }
@@ -244,9 +249,7 @@ impl SequenceSender<'_> {
             .filter(|(seq, candidate)| !is_delivered(candidate) && !copies.progress.contains_key(*seq))
             .filter(|(seq, _)| self.room.permits().may_have_position(peer, **seq))
             .filter(|(seq, candidate)| candidate.follows.is_none_or(peer_has) && would_wait(**seq, candidate))
-            .filter(|(seq, candidate)| {
-                !self.room.federation.ended.has_ended(**seq, &candidate.alerts, self.room.alerts)
-            })
+            .filter(|(_, candidate)| !self.room.alerts.have_ended(&candidate.alerts))
             .take(if priority == Priority::Live { usize::MAX } else { free })
             .take_while(|(_, candidate)| {
                 let is_open = !has_byte_window || bytes < SLOW_WINDOW_BYTES;
