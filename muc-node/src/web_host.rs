@@ -112,6 +112,15 @@ impl Host for WebHost {
         Box::pin(actions::may_read(&self.api, room, user))
     }
 
+    fn acknowledge<'a>(
+        &'a self,
+        room: &'a BareJid,
+        user: &'a BareJid,
+        scope: String,
+    ) -> BoxFuture<'a, Result<bool, warren_admin::Error>> {
+        Box::pin(actions::acknowledge(&self.api, room, user, scope))
+    }
+
     fn is_budget_spent(&self, peer: &str) -> bool {
         self.api.health().observations().is_budget_spent(peer)
     }

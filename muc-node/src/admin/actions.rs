@@ -23,7 +23,7 @@ use warren_node::admin::Impact;
 
 pub(crate) use self::execute::Execute;
 pub(crate) use self::reload::reload;
-pub(crate) use self::rooms::{alerts, audit, fetch_file, may_read, post};
+pub(crate) use self::rooms::{acknowledge, alerts, audit, fetch_file, may_read, post};
 use super::api::{Context, Sink};
 
 /// Handles `Occupants`, `Delivery`, `Bans`, `Kick`, `Ban`, `Unban`, `Destroy`, `Announce`, `Erase`, `Recover` and

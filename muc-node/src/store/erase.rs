@@ -8,7 +8,8 @@ use jid::BareJid;
 use warren_admin::{Erased, Outcome, Reply, SiteErasure};
 use warren_model::{RoomId, RoomRow, RoomRows, Row, Seq};
 use warren_room::erasure::{
-    Erasure, Report, SiteState, erased_alert_rows, listing_removal, request_rows, stored_site_states,
+    Erasure, Report, SiteState, erased_alert_rows, erased_on_call_row, listing_removal, request_rows,
+    stored_site_states,
 };
 use warren_room::store_tools::config_to_store;
 use warren_room::stored_config;
@@ -302,7 +303,9 @@ fn erase_from_room(
         changes.push(Row::AffiliationGone(user.clone()));
     }
     changes.extend(listing_removal(&rows.records, user));
-    changes.extend(erased_alert_rows(&rows, user, config.has_equal_sites() && user_site != UserSite::Other));
+    let is_of_equal_site = config.has_equal_sites() && user_site != UserSite::Other;
+    changes.extend(erased_alert_rows(&rows, user, is_of_equal_site));
+    changes.extend(erased_on_call_row(&rows, user, is_of_equal_site, now));
     let has_changes = erasure.has_entries() || !changes.is_empty();
     let request =
         if user_site == UserSite::This { request_rows(&rows, &erasure, has_changes, now) } else { Vec::new() };

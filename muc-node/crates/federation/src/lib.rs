@@ -61,8 +61,9 @@ pub use site::{Site, hosting_hub, is_gone, is_hub};
 pub use sketch::{OccupantDiff, OccupantSketch, Sketch};
 pub use versioned::{Published, Report, Retry, Version};
 pub use wire::{
-    Announcement, BanSignal, Control, EarlyOffer, EarlyReceipt, EarlySignal, EraseSignal, Extensions, Fmuc, Known,
-    Mention, MucUser, Outcome, Privileges, Resumed, SiteState, SiteStates, StandbySignal, SummaryOffer, Topic, Unheard,
+    Announcement, BanSignal, Control, EarlyOffer, EarlyReceipt, EarlySignal, EraseSignal, Extensions, Fmuc, HandOver,
+    Known, Mention, MucUser, Outcome, Privileges, Resumed, SiteState, SiteStates, StandbySignal, SummaryOffer, Topic,
+    Unheard,
 };
 
 /// A nick, as prepared by resourceprep (XEP-0045 17.1).

@@ -26,7 +26,7 @@ use crate::sharing::version_of;
 use crate::status::Proof;
 use crate::{Gap, OccupantDiff, OccupantSketch, Restriction, Sketch, Version};
 
-pub use announcement::{Announcement, Known, Topic};
+pub use announcement::{Announcement, HandOver, Known, Topic};
 pub use control::{BanSignal, Control, EarlyReceipt, EarlySignal, Outcome, Resumed, StandbySignal, Unheard};
 pub use departure::DepartureSignal;
 pub use erasure::{EraseSignal, SiteState, SiteStates};

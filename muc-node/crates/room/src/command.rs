@@ -63,6 +63,17 @@ pub enum RoomCommand {
         /// The number of alerts to skip.
         offset: usize,
     },
+    /// Acknowledges alerts as a direct user, if they may read the room and one of the alerts is open.
+    Acknowledge {
+        /// The account.
+        user: BareJid,
+        /// The alerts that a page has covered.
+        scope: String,
+    },
+    /// Asks who is on call. Results in [`Response::OnCall`].
+    OnCall,
+    /// Puts the person with this user name or address on call, or nobody. Results in [`Response::OnCall`].
+    HandOver(Option<String>),
     /// Creates a webhook with this name.
     AddWebhook(String, Webhook),
     /// Deletes the created webhook with this name.
@@ -125,6 +136,8 @@ pub enum Response {
     Posted(PostOutcome),
     /// The open alerts.
     Alerts(Listing),
+    /// The person on call.
+    OnCall(Option<OnCallSummary>),
     /// Whether the user may read the room.
     MayRead(bool),
     /// Where a message is stored.
@@ -149,6 +162,15 @@ pub struct OccupantSummary {
     pub affiliation: Affiliation,
     /// The peer room through which the occupant is present. `None` for a local occupant.
     pub via: Option<BareJid>,
+}
+
+/// The person on call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OnCallSummary {
+    /// One of the person's accounts.
+    pub user: BareJid,
+    /// The name that the room shows.
+    pub name: String,
 }
 
 /// What a command has changed.

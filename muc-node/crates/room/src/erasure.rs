@@ -19,6 +19,7 @@ use crate::store_tools::{Author, prosody_occupant_id};
 
 pub use crate::feature::alert::erased_alert_rows;
 pub use crate::feature::erased_users::ErasedUsers;
+pub use crate::feature::on_call::erased_on_call_row;
 pub use crate::federation::presence::listing_removal;
 pub use crate::federation::removal::{request_rows, stored_site_states};
 pub use warren_federation::{SiteState, SiteStates};

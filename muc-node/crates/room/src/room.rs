@@ -345,7 +345,7 @@ impl Room {
     pub fn paging_status(&self) -> PagingStatus {
         let pageable = None;
 
-        let on_call = None;
+        let on_call = self.features.on_call.current(&self.info).map(|on_call| on_call.name);
 
         let missing_heartbeats = Vec::new();
         PagingStatus { pageable, on_call, missing_heartbeats }

@@ -109,6 +109,14 @@ pub trait Host: Send + Sync {
     /// Asks a room whether a direct user may read it.
     fn may_read<'a>(&'a self, room: &'a BareJid, user: &'a BareJid)
     -> BoxFuture<'a, Result<bool, warren_admin::Error>>;
+    /// Acknowledges the alerts of a page as a direct user. Returns false if the user may not read the room, or if no
+    /// open alert awaits them.
+    fn acknowledge<'a>(
+        &'a self,
+        room: &'a BareJid,
+        user: &'a BareJid,
+        scope: String,
+    ) -> BoxFuture<'a, Result<bool, warren_admin::Error>>;
     /// Whether the link to the site with this room domain has used its daily budget.
     fn is_budget_spent(&self, peer: &str) -> bool;
     /// Reports that each listener is open or has reported an error.

@@ -44,6 +44,10 @@ pub(super) fn alerts(offset: usize) -> RoomCall<Listing> {
     Call { command: RoomCommand::Alerts { offset }, decode }
 }
 
+pub(super) fn acknowledge(user: &BareJid, scope: String) -> RoomCall<Impact> {
+    change(RoomCommand::Acknowledge { user: user.clone(), scope })
+}
+
 pub(super) fn delivery(id: Option<String>) -> RoomCall<(String, Option<DeliveryReport>)> {
     let decode = |response| if let Response::Delivery { id, report } = response { Some((id, report)) } else { None };
     Call { command: RoomCommand::Delivery(id), decode }

@@ -118,6 +118,16 @@ pub(crate) async fn alerts(context: &Arc<Context>, room: &BareJid, offset: usize
     in_room(context, room, calls::alerts(offset)).await
 }
 
+/// Acknowledges the alerts of a page as `user`. Returns whether that has changed anything.
+pub(crate) async fn acknowledge(
+    context: &Arc<Context>,
+    room: &BareJid,
+    user: &BareJid,
+    scope: String,
+) -> Result<bool, Error> {
+    Ok(in_room(context, room, calls::acknowledge(user, scope)).await?.changed)
+}
+
 /// Has a room fetch one of its files from another site.
 pub(crate) async fn fetch_file(context: &Arc<Context>, room: &BareJid, id: FileId) -> Result<(), Error> {
     in_room(context, room, calls::fetch_file(id)).await.map(drop)

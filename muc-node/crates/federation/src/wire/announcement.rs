@@ -1,7 +1,9 @@
 //! The values that a room announces to a connected peer, and their confirmation.
 
 use jid::BareJid;
+use serde::{Deserialize, Serialize};
 use warren_model::UnixMs;
+use warren_model::people::clean_name;
 use warren_xmpp::{ChildRef, El, ns};
 
 use super::{MAX_PATH_ROOMS, parse_rooms};
@@ -18,6 +20,7 @@ pub enum Topic {
     Serving,
     Sites,
     Relayed,
+    OnCall,
 }
 
 impl Topic {
@@ -31,13 +34,23 @@ impl Topic {
             Self::Serving => "serving",
             Self::Sites => "sites",
             Self::Relayed => "relaying",
+            Self::OnCall => "on-call",
         }
     }
 
     fn parse(name: &str) -> Option<Self> {
-        [Self::Path, Self::Total, Self::Away, Self::Unreachable, Self::Serving, Self::Sites, Self::Relayed]
-            .into_iter()
-            .find(|topic| topic.name() == name)
+        [
+            Self::Path,
+            Self::Total,
+            Self::Away,
+            Self::Unreachable,
+            Self::Serving,
+            Self::Sites,
+            Self::Relayed,
+            Self::OnCall,
+        ]
+        .into_iter()
+        .find(|topic| topic.name() == name)
     }
 }
 
@@ -57,6 +70,19 @@ pub enum Announcement {
     Sites,
     /// The rooms of further equal sites to which the sender connects the receiver.
     Relayed(Vec<BareJid>),
+    /// The newest hand-over that the sender knows.
+    OnCall(HandOver),
+}
+
+/// Puts a person on call. Of a room's hand-overs, the greatest counts.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct HandOver {
+    /// The time on the author's site, raised above the version that it replaces.
+    pub version: UnixMs,
+    /// `None` for nobody.
+    pub user: Option<BareJid>,
+    /// The name that the room shows for `user`.
+    pub name: String,
 }
 
 impl Announcement {
@@ -66,6 +92,11 @@ impl Announcement {
             Topic::Total => Self::Total(element.attr("n")?.parse().ok()?),
             Topic::Away => Self::Away(element.attr("until")?.parse().ok()?),
             Topic::Sites => Self::Sites,
+            Topic::OnCall => Self::OnCall(HandOver {
+                version: UnixMs(element.attr("at")?.parse().ok()?),
+                user: element.attr("jid").map(|user| BareJid::new(&user)).transpose().ok()?,
+                name: clean_name(&element.text()),
+            }),
             Topic::Relayed => Self::Relayed(parse_rooms(&element.text(), MAX_PATH_ROOMS)),
             Topic::Serving => Self::Serving(parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
             Topic::Unreachable => Self::Unreachable(parse_rooms(&element.text(), MAX_REPORTED_ROOMS)),
@@ -81,6 +112,7 @@ impl Announcement {
             Self::Serving(_) => Topic::Serving,
             Self::Sites => Topic::Sites,
             Self::Relayed(_) => Topic::Relayed,
+            Self::OnCall(_) => Topic::OnCall,
         }
     }
 
@@ -94,6 +126,10 @@ impl Announcement {
             Self::Away(until) => element.attr("until", until.to_string()),
             Self::Unreachable(rooms) | Self::Serving(rooms) | Self::Relayed(rooms) => element.text(&list(rooms)),
             Self::Sites => element,
+            Self::OnCall(HandOver { version, user, name }) => element
+                .attr("at", version.0.to_string())
+                .attr_opt("jid", user.as_ref().map(|it| it.as_str()))
+                .text(name),
         }
     }
 }

@@ -105,9 +105,10 @@ impl Control {
             ("waiting", ns::WARREN_FMUC) => Self::Waiting(parse_waiting(child)),
             ("clock", ns::WARREN_FMUC) => Self::Clock(ClockSignal::parse(child)?),
             ("received", ns::WARREN_FMUC) => Self::Receipt(child.attr("n")?.parse().ok()?),
-            ("path" | "total" | "away" | "unreachable" | "serving" | "sites" | "relaying", ns::WARREN_FMUC) => {
-                Self::Announcement(Announcement::parse(child)?, child.attr("v")?.parse().ok()?)
-            }
+            (
+                "path" | "total" | "away" | "unreachable" | "serving" | "sites" | "relaying" | "on-call",
+                ns::WARREN_FMUC,
+            ) => Self::Announcement(Announcement::parse(child)?, child.attr("v")?.parse().ok()?),
             ("probe" | "ready", ns::WARREN_FMUC) => Self::Standby(StandbySignal::parse(child)?),
             ("known", ns::WARREN_FMUC) => Self::Known(Known::parse(child)?),
             ("erase" | "erased", ns::WARREN_FMUC) => Self::Erase(EraseSignal::parse(child)?),

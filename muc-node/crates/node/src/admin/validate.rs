@@ -57,6 +57,9 @@ fn check_room_command(command: &RoomCommand, site: &Site) -> Result<(), Error> {
         RoomCommand::Post(post) => check_text("message", &post.text, Post::MAX_TEXT_CHARS),
         RoomCommand::Occupants
         | RoomCommand::Alerts { .. }
+        | RoomCommand::Acknowledge { .. }
+        | RoomCommand::OnCall
+        | RoomCommand::HandOver(_)
         | RoomCommand::Bans
         | RoomCommand::Unban(_)
         | RoomCommand::Erase(_)

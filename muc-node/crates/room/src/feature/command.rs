@@ -8,7 +8,9 @@ use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, Ban, Role};
 
 use super::affiliation::{self, MAX_AFFILIATION_BYTES, entry_applies_to, is_domain_entry};
-use super::{alert, archive, create, delivery, dismissal, erase, oversight, role, service, webhook};
+use super::{
+    alert, archive, create, delivery, dismissal, erase, on_call, oversight, page_button, role, service, webhook,
+};
 use crate::command::{Error, Impact, OccupantSummary, Response, RoomCommand};
 use crate::room::Room;
 use crate::state::{Nick, Occupant, RoomInfo, RoomView, entry_bytes};
@@ -18,6 +20,12 @@ pub(crate) fn execute(room: &mut Room, command: &RoomCommand) -> Result<Response
     let response = match command {
         RoomCommand::Occupants => Response::Occupants(list_occupants(room.view())),
         RoomCommand::Alerts { offset } => Response::Alerts(alert::list_for_administrator(room, *offset)),
+        RoomCommand::Acknowledge { user, scope } => Response::Done(page_button::acknowledge(room, user, scope)?),
+        RoomCommand::OnCall => Response::OnCall(on_call::summary(room)),
+        RoomCommand::HandOver(name) => {
+            on_call::hand_over(room, name.as_deref())?;
+            Response::OnCall(on_call::summary(room))
+        }
         RoomCommand::Bans => Response::Bans(list_bans(room.view())),
         RoomCommand::Delivery(id) => delivery::inspect(room, id.as_deref())?,
         RoomCommand::Kick { user, reason } => Response::Done(kick_and_dismiss(room, user, reason.as_deref())?),

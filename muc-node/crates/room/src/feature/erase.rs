@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Affiliation, LogRow, Query, RoomId, Seq};
 use warren_xmpp::{El, MessageType, StanzaWriter};
 
-use super::{affiliation, alert, command, retract};
+use super::{affiliation, alert, command, on_call, retract};
 use crate::command::{Error, Response};
 use crate::erasure::Erasure;
 use crate::payload::Payload;
@@ -128,6 +128,7 @@ fn remove_sessions(room: &mut Room, erasure: &mut Erasure) {
     }
     room.features.invitations.forget(&user);
     alert::erase(room, &user);
+    on_call::erase(room, &user);
     room.federation().sharing().forget_invitations(&user);
     if room.federation.forget_unconfirmed_messages(&user) {
         erasure.note("has messages that wait for the primary room: repeat the command in a minute");

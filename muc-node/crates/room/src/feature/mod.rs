@@ -39,8 +39,10 @@ pub(crate) mod moderate;
 pub(crate) mod nick;
 pub(crate) mod notify;
 mod notify_preference;
+pub(crate) mod on_call;
 mod outsiders;
 pub(crate) mod oversight;
+mod page_button;
 pub(crate) mod pending_joins;
 mod people;
 mod ping;
@@ -105,6 +107,7 @@ pub(crate) struct FeatureState {
     mention_all_rates: urgent::UrgentRates,
     nick_rate: nick::NickRate,
     notifier: notify::Notifier,
+    pub(crate) on_call: on_call::OnCallState,
     oversight: oversight::RecentNotices,
     pending_joins: pending_joins::PendingJoins,
     pending_notices: change_notices::PendingNotices,
@@ -133,6 +136,7 @@ impl FeatureState {
             dismissals: dismissal::Dismissals::restore(records),
             erased_users: erased_users::ErasedUsers::restore(records),
             alerts: alert::Alerts::restore(records, now),
+            on_call: on_call::OnCallState::restore(records),
             repeats: repeats::Repeats::restore(records, messages, info),
             retractions: retract::Retractions::restore(records, messages, info),
             ..Self::default()
@@ -233,6 +237,7 @@ pub(crate) const ALL: &[Feature] = &[
     service_ban::FEATURE,
     strangers::FEATURE,
     subject::FEATURE,
+    on_call::FEATURE,
     message::FEATURE,
     private::FEATURE,
     remote_owner::FEATURE,

@@ -19,7 +19,7 @@ use crate::room::Room;
 use crate::state::{DecodedRow, Nick, Occupants, RoomInfo};
 
 /// The start of a webhook's localpart. No account's name contains `#`.
-const LOCALPART_PREFIX: &str = "webhook#";
+pub(super) const LOCALPART_PREFIX: &str = "webhook#";
 const RESOURCE: &str = "webhook";
 const MAX_CREATED_WEBHOOKS: usize = 32;
 /// These two limits are those of a declared webhook.

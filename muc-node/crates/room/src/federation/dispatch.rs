@@ -268,6 +268,7 @@ impl<'a> Federation<'a> {
             Announcement::Total(total) => self.room.sender().presence().handle_total(peer, Some(*total)),
             Announcement::Serving(ships) => self.room.joins().handle_serving(peer, ships),
             Announcement::Relayed(rooms) => self.room.joins().handle_relayed_sites(peer, rooms),
+            Announcement::OnCall(hand_over) => crate::feature::on_call::merge(self.room, hand_over),
             Announcement::Sites => self.room.status().handle_outdated_sites(peer),
             Announcement::Away(until) => self.room.sender().joins().handle_peer_maintenance(peer, *until),
             Announcement::Unreachable(rooms) => self.room.health().handle_outage_report(peer, rooms),

@@ -147,6 +147,9 @@ impl Federation<'_> {
         for peer in self.room.peer_features.status.take_outdated_peers() {
             self.room.announcements().announce(&peer, Announcement::Sites);
         }
+        if let Some(hand_over) = self.room.features.on_call.latest().cloned() {
+            self.room.announcements().announce_to_all(&Announcement::OnCall(hand_over));
+        }
         self.update_awake();
     }
 

@@ -91,6 +91,18 @@ impl PeerFeature<'_, Announcements> {
         self.send_due_to(peer);
     }
 
+    /// Announces a value to each connected peer to which it is new.
+    pub(in crate::federation) fn announce_to_all(&mut self, announcement: &Announcement) {
+        let is_due = |(peer, exchange): &(&BareJid, &Exchange)| {
+            let sent = exchange.sent.get(&announcement.topic()).and_then(|published| published.value().as_ref());
+            sent != Some(announcement) && self.room.federation.is_up(peer)
+        };
+        let due: Vec<_> = self.state.peers.iter().filter(is_due).map(|(peer, _)| peer.clone()).collect();
+        for peer in due {
+            self.announce(&peer, announcement.clone());
+        }
+    }
+
     /// Responds to a peer's announcement, and returns whether it replaces the known value.
     pub(in crate::federation) fn accept(
         &mut self,

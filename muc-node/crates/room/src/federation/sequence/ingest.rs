@@ -401,7 +401,7 @@ impl Sequence<'_> {
 /// such as a mark on all future alerts.
 fn is_stamp(child: &ChildRef<'_>) -> bool {
     child.ns == ns::WARREN_ALERTS
-        && (child.name == "urgent" || child.attr("scope").is_some() || !child.children().is_empty())
+        && (matches!(child.name, "urgent" | "on-call") || child.attr("scope").is_some() || !child.children().is_empty())
 }
 
 /// Converts a legacy delay element into the XEP-0203 form that clients expect. The listings in XEP-0289 combine the
