@@ -225,7 +225,7 @@ fn unreadable_record_is_reported_and_costs_no_other_alert() {
     fire(&mut room, "damaged");
     let key = room.record_keys().into_iter().find(|key| key.starts_with("alert ")).unwrap();
     fire(&mut room, "whole");
-    room.commit(vec![warren_model::Row::Record(warren_model::RecordRow { key, body: vec![0xff] })]);
+    room.commit(vec![Row::Record(warren_model::RecordRow { key, body: vec![0xff] })]);
     room.restart();
     assert_eq!(list(&mut room).states(), "whole paging");
     assert!(room.log_contains("stored alerts are damaged"));
