@@ -67,7 +67,7 @@ pub enum RoomCommand {
     Acknowledge {
         /// The account.
         user: BareJid,
-        /// The alerts that a page has covered.
+        /// The scopes that a page has covered, separated by spaces.
         scope: String,
     },
     /// Asks who is on call. Results in [`Response::OnCall`].

@@ -202,12 +202,17 @@ pub(super) fn send(room: &mut Room, head: &Head, content: Content, author: &Jid,
     }
 }
 
-/// Applies a hand-over that no occupant has made. Like a webhook, its author is never present.
+/// The address under which the room writes a message that it shares. Like a webhook, that author is never present.
+pub(super) fn service_author(info: &RoomInfo, name: &str) -> Option<Jid> {
+    let site = info.site();
+    let domain = site.direct_domain.as_ref().or(site.home_domains.first()).unwrap_or(&site.domain);
+    Jid::new(&format!("{}{name}@{domain}/webhook", webhook::LOCALPART_PREFIX)).ok()
+}
+
+/// Applies a hand-over that no occupant has made.
 fn apply_for_service(room: &mut Room, hand_over: HandOver) {
     let content = apply(room, hand_over);
-    let site = room.info.site();
-    let domain = site.direct_domain.as_ref().or(site.home_domains.first()).unwrap_or(&site.domain);
-    if let Ok(author) = Jid::new(&format!("{}{SERVICE_NAME}@{domain}/webhook", webhook::LOCALPART_PREFIX)) {
+    if let Some(author) = service_author(&room.info, SERVICE_NAME) {
         let head = Head::new(MessageType::Groupchat);
         send(room, &head, content, &author, &Nick::from(SERVICE_NICK), Precomputed::default());
     }
