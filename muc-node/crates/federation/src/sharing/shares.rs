@@ -76,6 +76,11 @@ impl Source {
         self.origin.as_ref().or(self.session.as_ref())
     }
 
+    /// Whether a manifest declares the original room, whatever the number of relays.
+    pub fn has_declared_original(&self) -> bool {
+        self.kind == CopyKind::Followed && !self.notes.is_created && !self.notes.relays_created
+    }
+
     /// Whether the sender of `header` is the room that the copy follows, or relays the same original.
     pub fn is_same_room(&self, header: &Header) -> bool {
         self.session.is_none()

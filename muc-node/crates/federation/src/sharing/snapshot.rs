@@ -44,11 +44,15 @@ impl Entry {
 /// The parts of an offer that a copy keeps beside its own settings and affiliations.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Notes {
     /// The `<settings/>` before the copy's own restrictions.
     pub settings: ByteBuf,
     /// No manifest declares the original room. The entries then include the users of its own site.
     pub is_created: bool,
+    /// The source is itself a copy, of a room that no manifest declares.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub relays_created: bool,
     pub members_may_invite: bool,
     /// The source lets owners and admins act from this copy.
     pub grants_ranks: bool,
@@ -66,6 +70,7 @@ impl Notes {
                 self.settings = serialised_settings(&config);
             }
             "remote-owners" => self.grants_ranks = true,
+            "relays-created" => self.relays_created = true,
             "created" => {
                 self.is_created = true;
                 self.members_may_invite = item.attr("invites").is_some();

@@ -235,7 +235,8 @@ fn copy_pages_a_member_who_has_never_joined_only_if_the_original_is_declared() {
         ("", "", "", "bob mia: fire"),
         ("", "", "<created/>", "bob: fire"),
         ("origin='2'", "declared='true'", "", "bob mia: fire"),
-        ("origin='2'", "", "", "bob: fire"),
+        ("origin='2'", "", "", "bob mia: fire"),
+        ("origin='2'", "", "<relays-created/>", "bob: fire"),
     ] {
         let mut site = push_site();
         site.peers.get_mut("rooms.ship.lit").unwrap().subscribe = true;

@@ -8,6 +8,7 @@ mod followed;
 mod guards;
 mod invited;
 mod owners;
+mod pages;
 mod protocol;
 mod retained;
 mod state_recovery;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use jid::{BareJid, Jid};
-use warren_federation::CopyKind;
+use warren_federation::sharing::Source;
 use warren_model::conversation::is_conversation;
 use warren_model::notification::Reason;
 use warren_model::{Affiliation, BookmarkFor, Group};
@@ -146,17 +146,7 @@ impl<'a> Readers<'a> {
                 || is_conversation(info.jid())
                 || row.nick.is_some()
                 || row.last_nick.is_some()
-                || row.managed && self.is_listed_by_declared_source(user)
-        })
-    }
-
-    /// Whether this is a copy of a hub's declared room, as far as the entry of `user` goes. A relay does not say whether
-    /// a user has created the original, but only a declared room offers an entry as declared.
-    fn is_listed_by_declared_source(self, user: &BareJid) -> bool {
-        self.view.info.shares().active_source().is_some_and(|source| {
-            let is_original_declared = source.origin.is_none() && !source.notes.is_created;
-            source.kind == CopyKind::Followed
-                && (is_original_declared || source.notes.entries.get(user).is_some_and(|entry| entry.is_declared))
+                || row.managed && info.shares().active_source().is_some_and(Source::has_declared_original)
         })
     }
 

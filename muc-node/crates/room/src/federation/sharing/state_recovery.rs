@@ -144,7 +144,7 @@ impl PeerFeature<'_, Offers> {
         }
     }
 
-    /// The items of an offer that serve a later recovery, or stem from an earlier one.
+    /// The items of an offer that describe the original room, or stem from an earlier recovery.
     pub(super) fn snapshot_items(&self, copy: &BareJid) -> Vec<El> {
         let info = self.room.info;
         let StateRecovery { journal, reports, .. } = &self.state.state_recovery;
@@ -159,6 +159,10 @@ impl PeerFeature<'_, Offers> {
             let local = members.filter(|row| info.site().home_domains.contains(row.jid.domain().as_str()));
             items.push(created_element(info.config().members_may_invite()));
             items.extend(local.map(|row| Entry::plain(row.value).named("local", &row.jid)));
+        }
+        let source = info.shares().source.as_ref();
+        if source.is_some_and(|source| source.kind == CopyKind::Followed && !source.has_declared_original()) {
+            items.push(El::new("relays-created"));
         }
         items
     }
