@@ -7,6 +7,7 @@ mod domains;
 mod equal_sites;
 pub(crate) mod files;
 pub(crate) mod fleet;
+mod heartbeats;
 pub(crate) mod identity;
 pub(crate) mod links;
 pub(crate) mod monitor;
@@ -151,6 +152,7 @@ impl Snapshot {
         }
         findings.extend(sample.pairing_findings.iter().cloned());
         findings.extend(sample.recovery_findings.iter().cloned());
+        findings.extend(sample.heartbeat_findings.iter().cloned());
         observations.web.diagnose(&mut findings);
         observations.web.refused_posts().diagnose(now.mono, &mut findings);
         findings.extend(observations.web.diagnose_passwords());

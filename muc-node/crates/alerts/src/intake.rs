@@ -24,7 +24,9 @@ const ORDINARY_RATE: Rate = Rate::new(10, Duration::from_secs(100));
 /// The waiting entries of one webhook at each rate.
 const MAX_QUEUED_ENTRIES: usize = 40_000;
 /// How long after an alert's end a report that it is firing may be a late copy from a replica of the sender.
-const DOUBT_PERIOD: Duration = Duration::from_mins(1);
+pub(crate) const DOUBT_PERIOD: Duration = Duration::from_mins(1);
+/// How often a notification that changes nothing is logged, so that all sites know when its alerts were last heard of.
+pub(crate) const RESTATEMENT_PERIOD: Duration = Duration::from_hours(1);
 
 /// Finds the `@name`s in a webhook's [`Report::addressing`].
 pub type Names<'a> = &'a dyn Fn(&BareJid, &str) -> Vec<String>;

@@ -87,6 +87,8 @@ pub enum Input {
     Paged(PageReport),
     /// A page has reached one device of each of these users. It stays due for the others until [`Input::Paged`].
     PageReached(PageReached),
+    /// The node is shutting down.
+    Stopping,
     /// The time given by [`crate::Room::next_deadline`] has been reached.
     Tick,
     /// The room's FederatedRoom was deleted with `deletionPolicy: Destroy` (XEP-0045 10.9).

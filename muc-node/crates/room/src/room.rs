@@ -224,6 +224,7 @@ impl Room {
             }
             Input::Paged(report) => feature::push::on_report(self, &report),
             Input::PageReached(reached) => feature::push::on_reached(self, &reached),
+            Input::Stopping => feature::heartbeat::announce_stop(self),
             Input::Tick => {
                 grace::expire_down_domains(self);
                 pending_joins::answer_due(self);
@@ -268,6 +269,7 @@ impl Room {
     fn finish_input(&mut self, first_effect: usize, previous_last_at: UnixMs, effects: &mut Vec<Effect>) {
         if !self.lifecycle.is_closed() {
             feature::webhook::log_due_alerts(self);
+            feature::heartbeat::settle(self);
             self.federation().continue_background_work();
             alert::settle(self);
             feature::push::send_due(self);
@@ -347,7 +349,7 @@ impl Room {
 
         let on_call = self.features.on_call.current(&self.info).map(|on_call| on_call.name);
 
-        let missing_heartbeats = Vec::new();
+        let missing_heartbeats = feature::heartbeat::missing(self);
         PagingStatus { pageable, on_call, missing_heartbeats }
     }
 
@@ -558,7 +560,7 @@ impl Room {
     /// Passes a stanza from a federated room to the federation code. Offers any other stanza to each feature in turn.
     pub(crate) fn handle_stanza(&mut self, stanza: &Stanza) {
         let Some(from) = stanza.head.from.clone() else { return };
-        if self.federation().intercept(stanza, &from) {
+        if feature::heartbeat::intercept(self, stanza, &from) || self.federation().intercept(stanza, &from) {
             return;
         }
         let incoming = Incoming::new(stanza, from, &self.occupants);

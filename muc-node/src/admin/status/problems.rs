@@ -63,6 +63,7 @@ reasons! {
     LoginGroupsMissing,
     PushServiceFailing,
     WebhookRefused,
+    NoHeartbeat,
     MeshDisconnected,
     OneWayStream,
     DomainUnreachable,

@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use warren_model::UnixMs;
 
-use super::{DOUBT_PERIOD, Names, Posted, Summary, just_after};
+use super::{DOUBT_PERIOD, Names, Posted, RESTATEMENT_PERIOD, Summary, just_after};
 use crate::{
     Alert, Arrival, Details, End, Entry, Firing, Id, Kind, Report, Scope, Series, SeriesState, Set, State, Status,
 };
 
-/// How often a notification that changes nothing is logged, so that all sites know when its alerts were last heard of.
-const RESTATEMENT_PERIOD: Duration = Duration::from_hours(1);
 /// A sender's time that is further ahead of the site's clock is taken for a mistake.
 const MAX_CLOCK_LAG: Duration = Duration::from_hours(30 * 24);
 

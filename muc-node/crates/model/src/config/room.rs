@@ -256,6 +256,11 @@ impl RoomConfig {
         self.federation.as_ref()?.uplink.as_ref()
     }
 
+    /// Whether one of the room's webhooks expects a heartbeat. Such a room stays loaded.
+    pub fn expects_heartbeat(&self) -> bool {
+        self.clients.webhooks.values().any(|webhook| webhook.heartbeat.is_some())
+    }
+
     /// Whether the room connects to other sites even while it has no local occupants.
     pub fn joins_always(&self) -> bool {
         self.uplink().is_some_and(|uplink| uplink.always) || self.has_equal_sites()

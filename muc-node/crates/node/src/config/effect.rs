@@ -138,7 +138,8 @@ pub(crate) fn declaration(object: &Object, entropy: &mut Entropy) -> Option<NewR
 }
 
 /// Puts a new or changed configuration object into effect. An unloaded room normally stays unloaded, because it reads
-/// its object on first use. The exceptions are rooms that stay joined while empty, or offer themselves to a site.
+/// its object on first use. The exceptions are rooms that stay joined while empty, expect a heartbeat, or offer themselves
+/// to a site.
 fn take_effect(node: &mut Node, object: &Object, now: Now) {
     node.config.update_domains_of_rooms();
     match &object.body {
@@ -147,7 +148,9 @@ fn take_effect(node: &mut Node, object: &Object, now: Now) {
                 node.host.declare(declared, now);
             }
         }
-        Body::Room { jid, config, .. } if config.joins_always() => node.host.wake(jid.clone(), now),
+        Body::Room { jid, config, .. } if config.joins_always() || config.expects_heartbeat() => {
+            node.host.wake(jid.clone(), now)
+        }
         Body::Room { jid, .. } if is_offered(jid, &node.config.registry, &node.config.site) => {
             node.host.wake(jid.clone(), now);
         }

@@ -242,11 +242,14 @@ impl RoomHost {
         }
     }
 
-    /// Prepares for the node to stop: handles or refuses the stanzas deferred by back-pressure, and writes all buffered
-    /// rows.
+    /// Prepares for the node to stop: handles or refuses the stanzas deferred by back-pressure, announces the stop to the
+    /// sites that watch this one, and writes all buffered rows.
     pub(crate) fn flush(&mut self, now: Now) {
         self.for_each_room(now, |hosted, cx| {
             hosted.flush_deferred(cx);
+            if hosted.accepts_input() && hosted.room().is_some_and(|room| room.config().expects_heartbeat()) {
+                hosted.feed_room(warren_room::Input::Stopping, None, cx);
+            }
             hosted.flush(cx);
         });
     }

@@ -28,6 +28,7 @@ pub(crate) mod fast_reconnect;
 pub(crate) mod grace;
 pub(crate) mod groups;
 pub(crate) mod hats;
+pub(crate) mod heartbeat;
 pub(crate) mod invite;
 mod iq;
 pub(crate) mod join;
@@ -102,6 +103,7 @@ pub(crate) struct FeatureState {
     dismissals: dismissal::Dismissals,
     erased_users: erased_users::ErasedUsers,
     grants: groups::Grants,
+    pub(crate) heartbeats: heartbeat::Heartbeats,
     invitations: invite::Invitations,
     pub(crate) members: members::MemberList,
     mention_all_rates: urgent::UrgentRates,
@@ -137,6 +139,7 @@ impl FeatureState {
             erased_users: erased_users::ErasedUsers::restore(records),
             alerts: alert::Alerts::restore(records, now),
             on_call: on_call::OnCallState::restore(records),
+            heartbeats: heartbeat::Heartbeats::restore(records, now),
             repeats: repeats::Repeats::restore(records, messages, info),
             retractions: retract::Retractions::restore(records, messages, info),
             ..Self::default()
@@ -158,12 +161,13 @@ impl FeatureState {
     }
 
     /// The earliest time at which the room can answer a rate-limited join, start a queued archive query, notify of
-    /// late mentions or delete a hidden text.
+    /// late mentions, delete a hidden text or send a pulse.
     pub(crate) fn deadline(&self, outbox: &Outbox) -> Option<Duration> {
         self.pending_joins
             .deadline(outbox)
             .into_iter()
             .chain(self.archive.deadline())
+            .chain(self.heartbeats.deadline())
             .chain(self.notifier.deadline())
             .chain(self.retractions.deadline(outbox.now()))
             .min()

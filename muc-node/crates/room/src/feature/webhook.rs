@@ -7,11 +7,12 @@
 //! room and never posts to a later room at the same address.
 
 use jid::{Jid, ResourcePart};
+use warren_alerts::Batch;
 use warren_model::conversation::is_conversation;
 use warren_model::{CreatedWebhook, LogKind, RecordRow, Row, Webhook};
 use warren_xmpp::{Content, El, Head, MessageType, Stanza};
 
-use super::{alert, message, nick, urgent};
+use super::{alert, heartbeat, message, nick, urgent};
 use crate::command::{Error, Impact, Post, PostOutcome};
 use crate::confusables::{is_visible, skeletons};
 use crate::payload::Payload;
@@ -34,6 +35,11 @@ pub(crate) fn is_webhook(occupants: &Occupants, user: &Jid) -> bool {
 
 pub(super) fn has_webhook_address(user: &Jid) -> bool {
     user.node().is_some_and(|localpart| localpart.as_str().starts_with(LOCALPART_PREFIX))
+}
+
+/// The author of a webhook's messages. `domain` is that of the site's users.
+pub(super) fn address(name: &str, domain: &str) -> Result<Jid, jid::Error> {
+    Jid::new(&format!("{LOCALPART_PREFIX}{name}@{domain}/{RESOURCE}"))
 }
 
 /// The room's webhook that a local author's address names.
@@ -114,8 +120,10 @@ pub(super) fn post(room: &mut Room, post: &Post) -> Result<PostOutcome, Error> {
         return Err(Error::NotFound(format!("{} has no webhook {}", room.info.jid(), post.webhook)));
     };
     let nick = Nick::from(&*webhook.nick);
-    let author = Jid::new(&format!("{LOCALPART_PREFIX}{}@{}/{RESOURCE}", post.webhook, post.domain))
+    let author = address(&post.webhook, &post.domain)
         .map_err(|error| Error::Invalid(format!("the webhook has no valid address: {error}")))?;
+    let rest = heartbeat::take_from(room, post);
+    let post = rest.as_ref().unwrap_or(post);
     let parts = split(&post.id, &post.text);
     // All parts are committed together, and the last one stays in the history for longest.
     if parts.last().is_some_and(|(id, _)| is_in_history(room, &author, id)) {
@@ -141,20 +149,25 @@ pub(super) fn refuses_messages(room: &Room) -> bool {
     room.info.is_replica() && room.topology().refuses_new_messages()
 }
 
-/// Logs the alerts that the intake releases. The text comes last, so that a joining client gets it as history.
+/// Logs the alerts that the intake releases.
 pub(crate) fn log_due_alerts(room: &mut Room) {
     for batch in alert::take_due_batches(room) {
-        let Ok(author) = batch.source.author.jid.with_resource_str(RESOURCE).map(Jid::from) else { continue };
-        let nick = Nick::from(&*batch.source.nick);
-        let parts = split(&batch.id, batch.text.as_deref().unwrap_or_default());
-        let (shown, hidden) = alert::to_contents(&batch, parts.first().map(|(_, text)| text.len()));
-        // Folding the messages builds these entries again.
-        drop(batch.entries);
-        for (count, content) in hidden.into_iter().filter(|content| !content.is_empty()).enumerate() {
-            send(room, &format!("{}+{count}", batch.id), content, &author, &nick);
-        }
-        send_text(room, parts, &if batch.pages { urgent::with_header(&shown) } else { shown }, &author, &nick);
+        log_batch(room, batch);
     }
+}
+
+/// The text comes last, so that a joining client gets it as history.
+pub(super) fn log_batch(room: &mut Room, batch: Batch) {
+    let Ok(author) = batch.source.author.jid.with_resource_str(RESOURCE).map(Jid::from) else { return };
+    let nick = Nick::from(&*batch.source.nick);
+    let parts = split(&batch.id, batch.text.as_deref().unwrap_or_default());
+    let (shown, hidden) = alert::to_contents(&batch, parts.first().map(|(_, text)| text.len()));
+    // Folding the messages builds these entries again.
+    drop(batch.entries);
+    for (count, content) in hidden.into_iter().filter(|content| !content.is_empty()).enumerate() {
+        send(room, &format!("{}+{count}", batch.id), content, &author, &nick);
+    }
+    send_text(room, parts, &if batch.pages { urgent::with_header(&shown) } else { shown }, &author, &nick);
 }
 
 /// Logs the ends of alerts in a message of the room's own webhook again, because that message is being removed. A site

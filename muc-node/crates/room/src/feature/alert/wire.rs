@@ -125,7 +125,7 @@ pub(super) fn marks(content: &Content) -> impl Iterator<Item = (MarkKind, Option
     })
 }
 
-fn to_element(entry: &Entry) -> El {
+fn to_element(entry: &Entry, author: Id) -> El {
     let element = El::new("alert").attr_opt("page", entry.is_critical().then_some("true"));
     match entry {
         Entry::Fired(Firing { id, key, group, details, names, .. }) => element
@@ -137,9 +137,11 @@ fn to_element(entry: &Entry) -> El {
             .attr("name", &details.name)
             .text(&details.summary)
             .children(names.iter().map(|name| El::new("to").attr("name", name))),
-        Entry::Ended(End { key, version, at, .. }) => {
-            element.attr("key", key.to_string()).attr("v", version.0.to_string()).attr("end", at.0.to_string())
-        }
+        Entry::Ended(End { source, key, version, at, .. }) => element
+            .attr("key", key.to_string())
+            .attr("v", version.0.to_string())
+            .attr("end", at.0.to_string())
+            .attr_opt("source", (*source != author).then(|| source.to_string())),
         Entry::Marked(mark) => mark_element(mark.kind, mark.scope, mark.version),
     }
 }
@@ -175,8 +177,9 @@ pub(in crate::feature) fn to_contents(batch: &Batch, text_bytes: Option<usize>) 
         contents.push(part.into_content(if is_shown { batch.scope } else { None }));
     };
     let mut part = Part { bytes: text_bytes.unwrap_or_default(), ..Part::default() };
+    let author = batch.source.author.source();
     for entry in &batch.entries {
-        let element = to_element(entry);
+        let element = to_element(entry, author);
         let bytes = element.to_bytes().len();
         let class = (entry.is_critical(), if let Entry::Fired(firing) = entry { firing.message } else { None });
         if part.class.is_some_and(|it| it != class || part.bytes + bytes > MAX_ENTRY_BYTES) {
@@ -232,8 +235,11 @@ pub(super) fn parse_alerts(
             names,
         }))
     };
-    let source = author.source();
+    let own = author.source();
+    // Equal sites end each other's alerts about a silent site.
+    let may_end_others = view.info.config().has_equal_sites();
     let end = |alert: ChildRef<'_>| {
+        let source = if may_end_others { attr(&alert, "source").unwrap_or(own) } else { own };
         let (version, at) = (UnixMs(attr(&alert, "v")?), UnixMs(attr(&alert, "end")?));
         Some(Entry::Ended(End { source, key: attr(&alert, "key")?, version, at, pages: is_critical(&alert) }))
     };
