@@ -157,14 +157,16 @@ impl World {
     }
 
     /// Notes the recovered rows of the main room. Rooms also compare their archives without a recovery, after a relay
-    /// has lost its store. Otherwise every row must follow the rules of live chat.
+    /// has lost its store. Otherwise every row must follow the rules of live chat, unless the site has had it before a
+    /// database failover. Its users may have seen that one, so the audit returns it only to the archive.
     pub(super) fn record_recovered_rows(&mut self, site: usize) {
         let is_recovered =
             |row: &LogRow| matches!(Payload::decode(&row.payload), Some(Payload::Message(it)) if it.recovered);
-        if self.plan.fleet().is_some() || !self.plan.store_losses().is_empty() {
-            let entries = read_entries(self.sites[site].store.durable(), site, is_recovered);
-            self.history.recovered.extend(entries.iter().map(|entry| (site, entry.seq)));
-        }
+        let can_recover = self.plan.fleet().is_some() || !self.plan.store_losses().is_empty();
+        let lost_tail = &self.history.sites[site].lost_tail;
+        let mut entries = read_entries(self.sites[site].store.durable(), site, is_recovered);
+        entries.retain(|entry| can_recover || lost_tail.iter().any(|lost| lost.id == entry.id));
+        self.history.recovered.extend(entries.iter().map(|entry| (site, entry.seq)));
     }
 
     pub(super) fn record_recoveries(&mut self) {

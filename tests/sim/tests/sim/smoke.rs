@@ -209,6 +209,14 @@ fn messages_that_overtake_are_logged_once_on_each_site() {
     assert!(overtakings > 0);
 }
 
+/// In this seed, a primary loses a replica's message in a database failover, and the audit with a third site returns it.
+#[test]
+fn message_of_a_lost_commit_returns_to_the_archive() {
+    let plan = Plan { reactions: true, ..Plan::with_tree(1_799_177_383_006).with_delivery() };
+    let violations = run_plan(plan, None, false).violations;
+    assert!(violations.is_empty(), "{violations:?}");
+}
+
 #[test]
 fn rare_races_with_delivery_status_pass() {
     for (seed, race) in [
