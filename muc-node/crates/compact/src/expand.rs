@@ -9,6 +9,7 @@ use crate::MAX_XML_BYTES;
 use crate::binary::{self, ID_BLOCK_BYTES, ID_BYTES, Id, UUID_BYTES};
 use crate::deflate::Dictionary;
 use crate::error::DecodeError;
+use crate::markup::PHRASES;
 use crate::operand::Reader;
 use crate::tables::{
     Ids, Key, MAX_ENTRY_BYTES, MAX_TEMPLATE_BYTES, MAX_TIME_MS, Register, Route, Scope, Sender, Tables, UNKNOWN_ENTRY,
@@ -105,7 +106,10 @@ impl Expander<'_> {
             b'V' => binary::format_uuid(self.operands.fixed(UUID_BYTES)?, &HEXUPPER).into_bytes(),
             b'D' => self.time()?.to_string().into_bytes(),
             b'M' => self.time()?.0.to_string().into_bytes(),
-            _ => binary::format_id(&self.message_id(letter)?).into_bytes(),
+            _ => match PHRASES.iter().find(|(placeholder, _)| placeholder.as_bytes() == [b'&', letter]) {
+                Some((_, phrase)) => phrase.as_bytes().to_vec(),
+                None => binary::format_id(&self.message_id(letter)?).into_bytes(),
+            },
         };
         self.xml.extend(text);
         Ok(())

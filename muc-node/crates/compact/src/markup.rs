@@ -13,6 +13,12 @@ pub const MAX_VALUES: usize = 96;
 /// template stays within [`crate::tables::MAX_TEMPLATE_BYTES`].
 const MAX_MARKUP_BYTES: usize = 2048;
 
+/// The markup of an urgent message, by its placeholder. Such messages are rare, so most of them define a template.
+pub const PHRASES: [(&str, &str); 2] = [
+    ("&H", "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>"),
+    ("&A", "<urgent xmlns='urn:warren:alerts:0' id='"),
+];
+
 /// The part of a stanza that contains a value. It determines who chose the value.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub enum Part {

@@ -11,7 +11,7 @@ use warren_xmpp::escape_attr;
 
 use crate::binary::{self, ID_BLOCK_BYTES, Id};
 use crate::deflate::{Deflater, Dictionary};
-use crate::markup::{Part, Split, Value};
+use crate::markup::{PHRASES, Part, Split, Value};
 use crate::operand::Writer;
 use crate::tables::{
     ID_WINDOW, Ids, Key, MAX_ENTRY_BYTES, MAX_TIME_MS, Register, Route, Scope, Sender, Tables, bare_address,
@@ -92,7 +92,11 @@ impl<'a> Builder<'a> {
         let slot = self.tables.templates.slot(self.template.as_slice());
         self.operands.reference(slot);
         if slot.is_none() {
-            self.operands.string(&self.template, Dictionary::Markup);
+            let mut template = String::from_utf8_lossy(&self.template).into_owned();
+            for (placeholder, phrase) in PHRASES {
+                template = template.replace(phrase, placeholder);
+            }
+            self.operands.string(template.as_bytes(), Dictionary::Markup);
             self.tables.templates.insert(self.template.into(), ());
         }
         self.operands.fixed(&operands);
@@ -127,6 +131,7 @@ impl<'a> Builder<'a> {
             ) if text.len() <= MAX_KEYWORD_BYTES => {
                 self.markup(text);
             }
+            (Part::Payload, "header", _) if matches!(text, "Urgency" | "high") => self.markup(text),
             // Many people respond to one alert.
             (Part::Payload, "c", Some("node" | "ver"))
             | (Part::Payload, "acknowledged" | "withdrawn" | "closed", Some("scope")) => {

@@ -167,3 +167,17 @@ fn version_of_an_alert_keeps_any_spelling() {
         pair.send(0, &message(&format!("<firing xmlns='urn:warren:alerts:0'><alert v='{version}'/></firing>")));
     }
 }
+
+#[test]
+fn urgency_costs_only_the_id_of_the_stamp_after_a_short_template() {
+    let mut plain = Pair::new();
+    let mut urgent = Pair::new();
+    let urgency = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>\
+                   <urgent xmlns='urn:warren:alerts:0' id='5f0c11d29b41e6d0'/><fmuc";
+    for n in 1..=20 {
+        let chat = Chat { n, ..Chat::FIRST }.xml();
+        let extra = urgent.send(0, &chat.replace("<fmuc", urgency)) - plain.send(0, &chat);
+        assert!(extra <= if n <= 2 { 25 } else { 9 }, "message {n} has {extra} more bytes");
+    }
+    urgent.send(0, &message(&urgency.replace("high", "low").replace("<fmuc", "")));
+}
