@@ -9,11 +9,12 @@ use anyhow::Context;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use jid::{BareJid, FullJid};
-use warren_accounts::{Accounts, Database, Exchange, Host, Receipt, Threads};
+use warren_accounts::{Accounts, CheckedPhones, Database, Exchange, Host, PhoneNews, Receipt, Threads, UnknownGroups};
 use warren_gateway::{Login, Reachability, SaslStep};
 use warren_model::clock_guard::Reading;
 use warren_model::notification::{PageReached, PageReport};
 use warren_model::people::{Names, People};
+use warren_model::phone::Phones;
 use warren_model::push::Push;
 use warren_model::{Blocklists, Groups};
 use warren_node::Input;
@@ -171,6 +172,24 @@ impl Host for NodeHost {
 
     fn report_lost_topics(&self, names: BTreeSet<String>) {
         self.health.observations().web().set_lost_topics(names);
+    }
+
+    fn report_unknown_groups(&self, groups: UnknownGroups) {
+        self.health.observations().people().set_unknown_groups(groups);
+    }
+
+    fn report_phones(&self, phones: CheckedPhones) {
+        self.health.observations().people().set_phones(phones);
+    }
+
+    fn exchange_phones(&self, phones: Phones, is_complete: bool) -> BoxFuture<'_, PhoneNews> {
+        Box::pin(async move {
+            let news = self.control.run(move |driver| {
+                driver.submit(Input::StoredPhones { phones, is_complete });
+                PhoneNews { received: driver.node().phones_to_store(), is_current: driver.node().has_current_phones() }
+            });
+            news.await.unwrap_or_default()
+        })
     }
 
     fn report_request_delay(&self, delay: Duration) {

@@ -13,6 +13,7 @@ pub(crate) mod links;
 pub(crate) mod monitor;
 mod node;
 mod peers;
+mod people;
 mod problems;
 mod protocols;
 mod recovery;
@@ -44,6 +45,7 @@ pub(crate) use self::sample::Sample;
 pub(crate) use self::store::Space;
 pub use self::store::StoreHealth;
 
+use self::people::PeopleObservations;
 use self::problems::Tracker;
 use self::web::WebObservations;
 use super::health::Health;
@@ -61,6 +63,7 @@ pub(crate) struct Observations {
     fleet: Mutex<Arc<fleet::Sites>>,
     reload_error: Mutex<Option<String>>,
     web: WebObservations,
+    people: PeopleObservations,
     tracker: Mutex<Tracker>,
 }
 
@@ -76,6 +79,7 @@ impl Default for Observations {
             fleet: Mutex::default(),
             reload_error: Mutex::default(),
             web: WebObservations::default(),
+            people: PeopleObservations::default(),
             tracker: Mutex::default(),
         }
     }
@@ -102,6 +106,11 @@ impl Observations {
     /// The state of the HTTP listeners and of the company login.
     pub(crate) fn web(&self) -> &WebObservations {
         &self.web
+    }
+
+    /// What the accounts know about the people whom rooms name.
+    pub(crate) fn people(&self) -> &PeopleObservations {
+        &self.people
     }
 
     /// Records why the last reload of the manifests failed, or with `None` that it succeeded.
@@ -174,6 +183,9 @@ impl Snapshot {
             domains::diagnose(&sample, &mut findings);
             peers::diagnose(&sample, &mut findings);
             recovery::explain_refusals(&mut findings);
+        }
+        if sample.clients.is_some() {
+            observations.people.diagnose(&mut findings);
         }
         let problems = lock(&observations.tracker).update(findings, now);
         Self { sample, certificates, files, backup, problems }

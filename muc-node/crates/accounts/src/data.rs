@@ -20,7 +20,9 @@ use super::credentials::is_valid;
 use super::online::Loaded;
 use super::pool::Pool;
 use super::queues::{Job, WRITE_COST};
-use super::{Accounts, Error, Result, address, check_active, existing, guests, inbox, memberships, name_of, people};
+use super::{
+    Accounts, Error, Result, address, check_active, existing, guests, inbox, memberships, name_of, people, phones, push,
+};
 
 const MAX_GUEST_DATA_BYTES: usize = 64 << 10;
 /// An anonymous guest's data is held in memory.
@@ -359,10 +361,14 @@ pub(super) fn store_changes(tx: &mut Transaction<'_>, name: &str, changes: Vec<C
         if collection == Collection::Conversation && tx.item(name, collection.name(), &id)?.is_none() {
             continue;
         }
+        let is_choices = collection == Collection::Private && id == push::CHOICES_ID;
         let collection = collection.name().to_owned();
         match payload {
             Some(payload) => tx.put_item(&ItemRow { account: name.to_owned(), collection, id, payload })?,
             None => tx.delete_item(name, &collection, &id)?,
+        }
+        if is_choices {
+            phones::publish::follow_choices(tx, name)?;
         }
     }
     Ok(())

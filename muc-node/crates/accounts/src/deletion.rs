@@ -9,11 +9,13 @@ use data_encoding::HEXLOWER;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
 use warren_model::UnixMs;
+use warren_model::phone::TopicState;
 use warren_os::clock;
 use warren_store::accounts::{AccountKind, Snapshot};
 
 use super::creators::end_links_of;
 use super::manage::{check_local, store_declared};
+use super::phones::{apply_stored, publish};
 use super::{Accounts, Error, Result, address, existing, name_of, parse_name};
 
 /// How long an attempt to release a name spares the next one its own visit to the rooms. A slow link may confirm only
@@ -29,7 +31,7 @@ pub struct ReservedName {
     pub is_checked: bool,
 }
 
-fn hash(name: &str) -> String {
+pub(super) fn hash(name: &str) -> String {
     HEXLOWER.encode(&Sha256::digest(name))
 }
 
@@ -62,7 +64,11 @@ impl Accounts {
             let jid = address(&name, &settings.clients)?;
             let kind = match existing(tx, &name) {
                 Ok(row) if row.kind == AccountKind::Declared => return check_local(&row).map(|()| jid),
-                Ok(row) => Some(row.kind),
+                Ok(row) => {
+                    publish::end_topic(tx, &name, TopicState::Revoked)?;
+                    publish::bar(tx, &row, &settings)?;
+                    Some(row.kind)
+                }
                 Err(Error::NotFound(_)) if is_reserved(tx, &name)? || !tx.undeclared_affiliations(&jid)?.is_empty() => {
                     None
                 }
@@ -105,10 +111,11 @@ impl Accounts {
         let name = name_of(user);
         self.write(move |tx| {
             tx.release_name(&hash(&name))?;
+            publish::lift_bar(tx, &name)?;
             if settings.clients.accounts.contains_key(&*name) {
                 store_declared(tx, &settings.clients.accounts)?;
             }
-            Ok(())
+            apply_stored(tx, &name, &settings)
         })
         .await
     }

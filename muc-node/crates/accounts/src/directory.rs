@@ -4,11 +4,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use jid::BareJid;
-use warren_model::{ClientsConfig, Group, Groups, UnixMs};
-use warren_store::accounts::AccountRow;
+use warren_model::{Group, Groups, UnixMs};
 
+use super::address;
 use super::admins::in_admin_group;
-use super::{address, check_active};
+use super::phones::Standing;
 
 #[derive(Debug, Default)]
 pub(super) struct Directory {
@@ -36,17 +36,13 @@ impl Directory {
 
     /// Records the current state of an account. `others` has the group of an invited guest, and those of the followed
     /// rooms. Returns whether the followed rooms have changed.
-    pub fn update<'a>(
-        &mut self,
-        row: &AccountRow,
-        others: impl Iterator<Item = &'a Group>,
-        config: &ClientsConfig,
-        now: UnixMs,
-    ) -> bool {
+    pub fn update<'a>(&mut self, standing: Standing<'_>, others: impl Iterator<Item = &'a Group>, now: UnixMs) -> bool {
+        let row = standing.row;
+        let config = &standing.settings.clients;
         let Ok(user) = address(&row.name, config) else { return false };
         let named = row.groups.iter().map(|name| Group::Named(name.as_str().into()));
-        let is_active = check_active(row, config, now).is_ok();
-        let admins = in_admin_group(&row.groups, config).then_some(Group::Admins);
+        let is_active = standing.is_member(now);
+        let admins = (standing.may_log_in(now) && in_admin_group(&row.groups, config)).then_some(Group::Admins);
         let mut groups: Vec<Group> = named.chain(others.cloned()).chain(admins).filter(|_| is_active).collect();
         groups.sort_unstable();
         let old = self.members.remove(&user).map(|old| old.groups).unwrap_or_default();
@@ -61,9 +57,13 @@ impl Directory {
         let is_followers = |group: &&Group| matches!(group, Group::FollowersOf(_));
         let follows_other_rooms = old.iter().filter(is_followers).ne(groups.iter().filter(is_followers));
         if !groups.is_empty() {
-            self.members.insert(user, Membership { groups, valid_until: row.valid_until });
+            self.members.insert(user, Membership { groups, valid_until: standing.member_until() });
         }
         follows_other_rooms
+    }
+
+    pub fn groups(&self) -> &Groups {
+        &self.groups
     }
 
     pub fn admins(&self) -> &BTreeSet<BareJid> {

@@ -31,6 +31,7 @@ mod names;
 mod oidc;
 mod online;
 mod people;
+mod phones;
 mod pool;
 mod positions;
 mod push;
@@ -42,6 +43,7 @@ mod sync;
 #[cfg(test)]
 mod tests;
 mod throttle;
+mod unknown_groups;
 mod webhooks;
 
 use std::collections::BTreeSet;
@@ -63,6 +65,7 @@ pub use warren_gateway::account::Avatar;
 use warren_model::clock_guard::Reading;
 use warren_model::notification::{PageReached, PageReport};
 use warren_model::people::{Names, People};
+use warren_model::phone::Phones;
 use warren_model::push::Push;
 use warren_model::{Blocklists, ClientSettings, ClientsConfig, GUEST_PREFIX, Groups, Guests, Secret, UnixMs};
 use warren_os::entropy;
@@ -86,10 +89,12 @@ pub use self::manage::{count_data, erase_data};
 pub use self::names::{WARNING_LABEL, derive_nick, suggest_username};
 pub use self::oidc::{DueRefresh, OidcLogin, Refresh, RetryBounds, TokenFate};
 use self::online::Online;
+pub use self::phones::{CheckedPhones, PhoneNews};
 use self::pool::Pool;
 pub use self::push::{PAGE_RETRY_DELAY, Receipt, is_secret_item};
 pub use self::self_service::BrowserSession;
 use self::throttle::Throttle;
+pub use self::unknown_groups::{UnknownGroup, UnknownGroups};
 pub use self::webhooks::{ListedWebhook, new_webhook_token};
 
 const READER_COUNT: usize = 2;
@@ -242,6 +247,12 @@ pub trait Host: Send + Sync {
     fn report_omitted_bookmarks(&self, rooms: Vec<BareJid>);
     /// Reports the accounts of [`Accounts::has_lost_topic`], in place of the previous report.
     fn report_lost_topics(&self, names: BTreeSet<String>);
+    /// Reports the groups that rooms name and that no account has, in place of the previous report.
+    fn report_unknown_groups(&self, groups: UnknownGroups);
+    /// Reports whose shared phones are confirmed, in place of the previous report.
+    fn report_phones(&self, phones: CheckedPhones);
+    /// Passes the phones that have changed in the store to the node, or all of them if `is_complete`.
+    fn exchange_phones(&self, phones: Phones, is_complete: bool) -> BoxFuture<'_, PhoneNews>;
     /// Passes the groups to this node's rooms.
     fn set_groups(&self, groups: Arc<Groups>) -> BoxFuture<'_, ()>;
     /// Passes this site's people to the node, or `None` if the site no longer has accounts.
@@ -522,6 +533,8 @@ fn check_active(row: &AccountRow, config: &ClientsConfig, now: UnixMs) -> Result
         Ok(())
     } else if row.kind == AccountKind::Guest {
         Err(Error::Expired("the guest access has expired".to_owned()))
+    } else if phones::is_stand_in(row) {
+        Err(Error::Expired("the person gets pages here, and has logged in only on an equal site".to_owned()))
     } else {
         Err(Error::Expired("the identity provider no longer confirms the account: log in with a browser".to_owned()))
     }

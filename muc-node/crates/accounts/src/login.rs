@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep_until};
 use warren_crds::password::{PBKDF2_ITERATIONS, SALT_BYTES};
 use warren_gateway::account::sasl::{self, Challenge, ClientFirst, Plain};
 use warren_gateway::{Login, SaslStep};
-use warren_model::{ClientSettings, Guests};
+use warren_model::{ClientSettings, Guests, Secret};
 use warren_os::clock;
 use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, CredentialRow};
 use warren_xmpp::error::SaslCondition;
@@ -89,9 +89,7 @@ impl Accounts {
 
     /// The SCRAM salt and iteration count of a generated account, which are also shown for one that does not exist.
     pub(super) async fn derived_salt(&self, name: &str) -> Result<(Vec<u8>, u64)> {
-        let key = hmac::Key::new(hmac::HMAC_SHA256, &self.site_key().await?);
-        let salt = hmac::sign(&key, format!("SCRAM salt of {name}").as_bytes());
-        Ok((salt.as_ref()[..SALT_BYTES].to_vec(), PBKDF2_ITERATIONS.get().into()))
+        Ok(salt_of(name, &Secret(self.site_key().await?)))
     }
 
     pub(super) async fn claim(&self, username: &str, from: IpAddr) -> Result<Claim> {
@@ -162,6 +160,13 @@ impl Accounts {
         }
         Ok(Login { account, credential: id, guest: row.kind == AccountKind::Guest, room: row.room.clone() })
     }
+}
+
+/// See [`Accounts::derived_salt`].
+pub(super) fn salt_of(name: &str, site_key: &Secret) -> (Vec<u8>, u64) {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, &site_key.0);
+    let salt = hmac::sign(&key, format!("SCRAM salt of {name}").as_bytes());
+    (salt.as_ref()[..SALT_BYTES].to_vec(), PBKDF2_ITERATIONS.get().into())
 }
 
 /// The server's side of one SASL exchange.

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use warren_crds::validate::is_group_name;
-use warren_model::{DeclaredAccount, ScramCredentials};
+use warren_model::phone::TopicState;
+use warren_model::{ClientSettings, DeclaredAccount, ScramCredentials};
 use warren_os::clock;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Snapshot, Transaction};
@@ -12,6 +13,7 @@ use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Snapshot, 
 use super::creators::end_links_of;
 use super::credentials::{self, new_credential};
 use super::deletion::{check_unreserved, is_reserved};
+use super::phones::{apply_stored, publish};
 use super::push::revoke_topic;
 use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
 
@@ -129,40 +131,49 @@ impl Accounts {
     /// Replaces the groups of a local account. Returns whether they were different.
     pub async fn set_groups(&self, username: &str, groups: BTreeSet<String>) -> Result<bool> {
         check_groups(&groups)?;
-        self.change(username, |_, row| check_local(row).map(|()| row.groups = groups)).await
-    }
-
-    /// Disables or enables an account of any kind. Disabling also ends its browser sessions and its ntfy topic. Returns
-    /// whether that was a change.
-    pub async fn set_disabled(&self, username: &str, disabled: bool) -> Result<bool> {
-        self.change(username, move |tx, row| {
-            row.disabled = disabled;
-            if disabled {
-                tx.delete_links_for(&row.name)?;
-                end_links_of(tx, &row.name)?;
-                revoke_topic(tx, &row.name)?;
+        self.change(username, |tx, row, _| {
+            check_local(&row)?;
+            let is_changed = row.groups != groups;
+            if is_changed {
+                tx.put_account(&mut AccountRow { groups, ..row })?;
             }
-            credentials::revoke(tx, &row.name, |credential| disabled && credential.kind == CredentialKind::Session)
-                .map(drop)
+            Ok(is_changed)
         })
         .await
     }
 
+    /// Disables or enables an account of any kind. Disabling also ends its browser sessions and its ntfy topic, and its
+    /// pages on the equal sites. Returns whether that was a change.
+    pub async fn set_disabled(&self, username: &str, disabled: bool) -> Result<bool> {
+        self.change(username, move |tx, mut row, settings| {
+            let mut is_changed = std::mem::replace(&mut row.disabled, disabled) != disabled;
+            tx.put_account(&mut row)?;
+            if disabled {
+                tx.delete_links_for(&row.name)?;
+                end_links_of(tx, &row.name)?;
+                revoke_topic(tx, &row.name)?;
+                credentials::revoke(tx, &row.name, |credential| credential.kind == CredentialKind::Session)?;
+                publish::bar(tx, &row, settings)?;
+            } else {
+                is_changed |= publish::lift_bar(tx, &row.name)?;
+                apply_stored(tx, &row.name, settings)?;
+            }
+            Ok(is_changed)
+        })
+        .await
+    }
+
+    /// Runs `change` on an existing account. If that returns true, waits until the rooms know of it.
     async fn change(
         &self,
         username: &str,
-        change: impl FnOnce(&mut Transaction<'_>, &mut AccountRow) -> Result<()> + Send + 'static,
+        change: impl FnOnce(&mut Transaction<'_>, AccountRow, &ClientSettings) -> Result<bool> + Send + 'static,
     ) -> Result<bool> {
-        let name = parse_name(username, &self.settings().await?.clients)?;
+        let settings = self.settings().await?;
+        let name = parse_name(username, &settings.clients)?;
         let version = self.write(move |tx| {
-            let before = existing(tx, &name)?;
-            let mut row = before.clone();
-            change(tx, &mut row)?;
-            if row == before {
-                return Ok(None);
-            }
-            tx.put_account(&mut row)?;
-            Ok(Some(row.version))
+            let row = existing(tx, &name)?;
+            Ok(change(tx, row, &settings)?.then(|| tx.next_id()))
         });
         let Some(version) = version.await? else { return Ok(false) };
         self.await_rooms(version).await.map(|()| true)
@@ -202,6 +213,7 @@ pub fn erase_data(tx: &mut Transaction<'_>, name: &str) -> Result<Option<usize>,
     tx.delete_links_for(name)?;
     end_links_of(tx, name)?;
     let (Some(row), count) = (tx.account(name)?, count_data(tx, name)?) else { return Ok(None) };
+    publish::end_topic(tx, name, TopicState::Ended)?;
     tx.items(name, None)?.iter().try_for_each(|item| tx.delete_item(name, &item.collection, &item.id))?;
     tx.take_inbox(name, clock::wall())?;
     tx.delete_networks(name)?;

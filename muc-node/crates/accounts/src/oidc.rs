@@ -18,6 +18,7 @@ use self::name::account_name;
 pub use self::refresh::{DueRefresh, Refresh, RetryBounds, TokenFate};
 use super::deletion::check_unreserved;
 use super::manage::{check_group_count, display_name};
+use super::phones::publish;
 use super::{Account, Accounts, Error, Result, check_active, credentials, existing, parse_name};
 
 /// The limit of OpenID Connect Core 1.0, section 2.
@@ -73,6 +74,7 @@ impl Accounts {
                 AccountRow { issuer: Some(login.issuer), subject: Some(login.subject), ..row }
             };
             let was_active = check_active(&row, &settings.clients, now).is_ok();
+            let before = row.clone();
             let gains_groups = if was_active { !groups.is_subset(&row.groups) } else { !groups.is_empty() };
             row.groups = groups;
             row.display_name = display_name(login.display_name.as_deref());
@@ -82,6 +84,7 @@ impl Accounts {
             check_active(&row, &settings.clients, now)?;
             tx.put_account(&mut row)?;
             tx.set_rejected_since(&row.name, None)?;
+            publish::login(tx, &before, &row, &settings)?;
             Ok((Account::new(&row, &settings.clients)?, gains_groups.then_some(row.version)))
         });
         let (account, version) = login.await?;

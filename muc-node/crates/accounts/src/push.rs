@@ -26,13 +26,14 @@ use warren_model::notification::{Notification, PushRequest, Reason};
 use warren_model::push::Push;
 use warren_os::clock;
 
-pub(super) use self::choices::device_groups;
-pub(super) use self::lost_topics::{Losses, revoke_topic};
+pub(super) use self::choices::{CHOICES_ID, allows_pages, device_groups};
+pub(super) use self::lost_topics::{Losses, record_loss, revoke_topic};
 use self::pages::Pages;
 pub(super) use self::pages::send_reports;
 pub use self::pages::{PAGE_RETRY_DELAY, Receipt};
-pub(super) use self::targets::has_topic;
 pub use self::targets::is_secret_item;
+pub(super) use self::targets::{accounts_with_topic, drop_topic, store_topic, stored_topic};
+use super::sync::Progress;
 use super::{Account, Accounts, Error, Host, Result, address, name_of};
 
 /// The time that an occupant's client has for storing that its user has seen a message.
@@ -180,6 +181,7 @@ impl Accounts {
         if recipients.is_empty() {
             return Ok(());
         }
+        drop(self.0.progress.subscribe().wait_for(Progress::admits_pages).await);
         let page = self.prepare_notification(page).await?;
         for batch in recipients.chunks(BATCH_RECIPIENTS) {
             let _turn = self.0.push.urgent.turn.lock().await;

@@ -7,15 +7,18 @@ use std::time::Duration;
 use jid::BareJid;
 use tokio::time::sleep;
 use warren_model::people::Names;
-use warren_model::{Blocklists, ClientSettings, Group};
+use warren_model::phone::Phones;
+use warren_model::{Blocklists, ClientSettings, Group, Secret};
 use warren_os::clock;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountRow, BookmarkedRoom, Meta, Snapshot};
 
 use super::data::omitted_bookmarks;
 use super::directory::Directory;
+use super::phones::{self, Standings};
 use super::{
-    Accounts, Error, Result, account_links, address, blocklists, creators, links, manage, memberships, people, push,
+    Accounts, CheckedPhones, Error, Result, UnknownGroups, account_links, address, blocklists, creators, links, manage,
+    memberships, people, push, unknown_groups,
 };
 
 /// The longest time for which a node acts on an outdated account while the store is reachable.
@@ -41,11 +44,17 @@ pub(super) struct Progress {
     pub people: Option<Names>,
     /// The enabled accounts whose ntfy topic has been revoked.
     pub lost_topics: BTreeSet<String>,
+    /// See [`phones::Follower::is_waiting`].
+    awaits_phones: bool,
 }
 
 impl Progress {
     pub fn has_applied(&self, settings: &Arc<ClientSettings>) -> bool {
         self.settings.as_ref().is_some_and(|applied| Arc::ptr_eq(applied, settings))
+    }
+
+    pub fn admits_pages(&self) -> bool {
+        self.settings.is_some() && !self.awaits_phones
     }
 
     pub fn version(&self) -> u64 {
@@ -57,6 +66,7 @@ impl Progress {
 struct Follower {
     progress: Progress,
     directory: Directory,
+    phones: phones::Follower,
     /// Whether there were administrators when the links for the first one were last settled.
     had_admins: Option<bool>,
     /// The administrators for whom the links of former ones were last ended.
@@ -92,6 +102,10 @@ struct Changes {
     /// See [`push::device_groups`].
     device_groups: HashMap<String, Vec<Group>>,
     losses: push::Losses,
+    /// The shared phones of the accounts among `rows`.
+    standings: Standings,
+    /// The shared phones that have changed.
+    phones: Phones,
     has_unsettled_links: bool,
     blocklists: blocklists::Update,
 }
@@ -107,6 +121,8 @@ pub(super) async fn follow_changes(accounts: Accounts) {
                 accounts.0.host.set_people(None).await;
             }
             accounts.0.host.report_lost_topics(BTreeSet::new());
+            accounts.0.host.report_unknown_groups(UnknownGroups::new());
+            accounts.0.host.report_phones(CheckedPhones::default());
             follower = Follower::default();
             accounts.0.progress.send_replace(Progress::default());
             Ok(())
@@ -132,11 +148,13 @@ pub(super) async fn follow_changes(accounts: Accounts) {
 
 impl Follower {
     async fn poll(&mut self, accounts: &Accounts, settings: Arc<ClientSettings>) -> Result<()> {
-        let old = self.progress.settings.clone().filter(|old| old.clients == settings.clients);
+        let is_same = |old: &Arc<ClientSettings>| {
+            old.clients == settings.clients && old.service.equal_sites == settings.service.equal_sites
+        };
+        let old = self.progress.settings.clone().filter(is_same);
         match &old {
             None => {
-                let settings = settings.clone();
-                accounts.write(move |tx| manage::store_declared(tx, &settings.clients.accounts)).await?;
+                accounts.store_configured(settings.clone()).await?;
                 self.changed.extend(accounts.online().outdate_all());
             }
             Some(old) if !Arc::ptr_eq(old, &settings) && old.rooms != settings.rooms => {
@@ -153,12 +171,20 @@ impl Follower {
         self.apply(accounts, &changes, &settings);
         self.settle_first_admin(accounts, &settings, is_new).await;
         self.end_links_of_dismissed_admins(accounts, &settings).await;
-        if let Some(groups) = self.directory.take_change() {
+        let groups = self.directory.take_change();
+        let are_groups_new = groups.is_some();
+        if let Some(groups) = groups {
             accounts.0.host.set_groups(groups).await;
         }
         let previous = if changes.is_complete { None } else { self.progress.people.clone() };
         let people =
             Some(people::apply(previous.unwrap_or_default(), &changes.deleted, &changes.rows, &changes.unlisted));
+        if are_groups_new || people != self.progress.people || !self.progress.has_applied(&settings) {
+            // Before the first login, no group can be known.
+            let has_people = people.as_ref().is_some_and(|names| names.people().next().is_some());
+            let unknown = has_people.then(|| unknown_groups::find(self.directory.groups(), &settings));
+            accounts.0.host.report_unknown_groups(unknown.unwrap_or_default());
+        }
         if people != self.progress.people {
             accounts.0.host.set_people(people.clone()).await;
         }
@@ -168,8 +194,17 @@ impl Follower {
             accounts.0.host.set_blocklists(lists).await;
         }
         let Meta { version, last_deletion, .. } = changes.meta;
-        self.progress = Progress { settings: Some(settings), version, last_deletion, people, lost_topics };
+        let received = self.phones.exchange(accounts, changes.phones, changes.is_complete, &settings).await;
+        let awaits_phones = self.phones.is_waiting();
+        self.progress =
+            Progress { settings: Some(settings.clone()), version, last_deletion, people, lost_topics, awaits_phones };
         accounts.0.progress.send_replace(self.progress.clone());
+
+        if !received.is_empty() {
+            // A failure has been logged, and the node keeps the phones for the next poll.
+            drop(accounts.store_phones(received, settings.clone()).await);
+        }
+        self.phones.review(accounts, &settings).await;
 
         self.follow_bookmarked_rooms(accounts).await?;
         self.changed.extend(self.memberships.poll(accounts).await?);
@@ -192,6 +227,9 @@ impl Follower {
         drop(accounts.announce_losses(&changes.losses).await);
         let known = if changes.is_complete { BTreeSet::new() } else { self.progress.lost_topics.clone() };
         let mut names = changes.losses.apply(known, &changes.rows, &changes.deleted);
+        for row in changes.rows.iter().filter(|row| changes.standings.of(row, settings).is_barred()) {
+            names.remove(&row.name);
+        }
         if settings.clients.notifications.ntfy.is_none() {
             names.clear();
         }
@@ -257,7 +295,7 @@ impl Follower {
         for row in &changes.rows {
             let guests = row.link.and_then(|link| changes.guest_groups.get(&link));
             let others = changes.device_groups.get(&row.name).into_iter().flatten().chain(guests);
-            self.has_new_choices |= self.directory.update(row, others, config, now.wall);
+            self.has_new_choices |= self.directory.update(changes.standings.of(row, settings), others, now.wall);
         }
 
         let addresses = changes.rows.iter().filter_map(|row| Some((address(&row.name, config).ok()?, row.version)));
@@ -287,6 +325,16 @@ impl Follower {
 }
 
 impl Accounts {
+    /// Stores the accounts and topics that follow from the configuration.
+    async fn store_configured(&self, settings: Arc<ClientSettings>) -> Result<()> {
+        let key = if settings.service.equal_sites.is_some() { Some(Secret(self.site_key().await?)) } else { None };
+        self.write(move |tx| {
+            manage::store_declared(tx, &settings.clients.accounts)?;
+            key.map_or(Ok(()), |key| phones::reconcile(tx, &settings, &key))
+        })
+        .await
+    }
+
     async fn read_changes(&self, known: u64, is_new: bool, settings: Arc<ClientSettings>) -> Result<Changes> {
         let read = self.0.poller.run(move |store| store.read(|db| read_changes(db, known, is_new, &settings)));
         read.await?.map_err(|error| Error::Unavailable(error.to_string()))
@@ -310,13 +358,16 @@ fn read_changes(
     let is_complete = deleted.is_none();
     let (mut rows, mut after) = (Vec::new(), if is_complete { 0 } else { known });
     let unlisted = if after < meta.version { db.unlisted_since(after)? } else { BTreeSet::new() };
+    let has_phones = settings.service.equal_sites.is_some() && after < meta.version;
+    let phones = if has_phones { db.phones_since(after)? } else { Phones::new() };
     while after < meta.version {
         let page = db.changed_since(after, PAGE_ROWS)?;
         after = page.get(PAGE_ROWS - 1).map_or(meta.version, |last| last.version);
         rows.extend(page.into_iter().map(|row| AccountRow { refresh_token: None, ..row }));
     }
     let guest_groups = if rows.iter().any(|row| row.link.is_some()) { links::groups(db)? } else { HashMap::new() };
-    let device_groups = push::device_groups(db, &rows, settings)?;
+    let standings = Standings::read(db, &rows, settings)?;
+    let device_groups = push::device_groups(db, &rows, &standings, settings)?;
     let losses = push::Losses::read(db, &rows)?;
     let has_unsettled_links = !links::unsettled(db)?.is_empty();
     let blocklists = match &deleted {
@@ -333,6 +384,8 @@ fn read_changes(
         guest_groups,
         device_groups,
         losses,
+        standings,
+        phones,
         has_unsettled_links,
         blocklists,
     })

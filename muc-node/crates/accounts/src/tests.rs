@@ -40,6 +40,8 @@ struct Recorder {
     receipts: Mutex<Vec<(Push, Receipt)>>,
     reached: Mutex<Vec<(UnixMs, Vec<BareJid>)>>,
     reports: Mutex<Vec<PageReport>>,
+    unknown_groups: Mutex<UnknownGroups>,
+    checked_phones: Mutex<CheckedPhones>,
 }
 
 impl Host for Recorder {
@@ -76,6 +78,18 @@ impl Host for Recorder {
     }
 
     fn report_lost_topics(&self, _: BTreeSet<String>) {}
+
+    fn report_unknown_groups(&self, groups: UnknownGroups) {
+        *self.unknown_groups.lock().unwrap() = groups;
+    }
+
+    fn report_phones(&self, phones: CheckedPhones) {
+        *self.checked_phones.lock().unwrap() = phones;
+    }
+
+    fn exchange_phones(&self, _: Phones, _: bool) -> BoxFuture<'_, PhoneNews> {
+        Box::pin(async { PhoneNews { is_current: true, ..PhoneNews::default() } })
+    }
 
     fn report_omitted_bookmarks(&self, _: Vec<BareJid>) {}
 

@@ -41,6 +41,11 @@ impl Groups {
         self.0.get(group).map_or(&EMPTY, |members| members)
     }
 
+    /// The names of the [`Group::Named`] that have members.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().filter_map(|group| if let Group::Named(name) = group { Some(&**name) } else { None })
+    }
+
     /// The users who are members of `group` in only one of the two versions.
     pub fn changed_members<'a>(
         &'a self,

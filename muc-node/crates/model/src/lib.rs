@@ -30,6 +30,7 @@ pub mod object;
 mod paging;
 pub mod peer;
 pub mod people;
+pub mod phone;
 pub mod push;
 pub mod query;
 pub mod recovery;

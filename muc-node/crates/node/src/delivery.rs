@@ -145,6 +145,9 @@ pub(crate) fn recover_peer(node: &mut Node, remote: &str, now: Now) {
     node.host.recover_peer(remote, &node.egress, now);
     node.recovery.hurry(remote, now);
     node.people.hurry(remote, now);
+    if let Some(phones) = &mut node.phones {
+        phones.hurry(remote);
+    }
     if let Some(fleet) = &mut node.fleet {
         fleet.hurry(remote, now);
     }

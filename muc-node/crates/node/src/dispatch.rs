@@ -14,7 +14,9 @@ use crate::io::{
     READ_MEMBERSHIPS, READ_OBJECTS, READ_OCCUPIED, READ_RECOVERIES, READ_ROOM_LIST, READ_SERVICE_BANS, REVIEW_READ_IDS,
 };
 use crate::router::Forwarded;
-use crate::{Frame, Input, Node, Request, admin, config, delivery, direct, fleet, inbound, people, recovery, service};
+use crate::{
+    Frame, Input, Node, Request, admin, config, delivery, direct, fleet, inbound, people, phones, recovery, service,
+};
 
 impl Node {
     /// Processes one input and appends the resulting requests.
@@ -63,9 +65,11 @@ impl Node {
             Input::StoreShares(stored) => self.host.capacity_mut().merge_shares(stored),
             Input::Accounts(names) => people::set_accounts(self, names, now),
             Input::StoredLists(lists) => people::set_stored(self, lists, now),
+            Input::StoredPhones { phones, is_complete } => phones::handle_stored(self, phones, is_complete, now),
             Input::Fleet(view) => {
                 fleet::handle_view(self, &view, now);
                 people::handle_view(self, &view, now);
+                phones::handle_view(self, &view, now);
             }
             Input::View(view) => ownership::handle_view(self, &view, now),
             Input::Connected(node) => ownership::handle_connected(self, node, now),
@@ -210,6 +214,9 @@ impl Node {
             }
             Frame::Service(stanza) if people::accepts(&stanza, self.config.site()) => {
                 people::handle_stanza(self, &stanza, now);
+            }
+            Frame::Service(stanza) if phones::accepts(&stanza, self.config.site()) => {
+                phones::handle_stanza(self, &stanza, now);
             }
             Frame::Service(stanza) => {
                 if !recovery::handle_frame(self, &stanza, now)

@@ -7,15 +7,16 @@ use jid::BareJid;
 use warren_control::Registry;
 use warren_egress::Egress;
 use warren_model::people::PeerLists;
+use warren_model::phone::Phones;
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{EqualSites, Incarnation, Shard};
 use warren_room::{PeeringHealth, Room, Site};
 use warren_xmpp::direct::GatewayId;
 
-use crate::Node;
 use crate::fleet::{self, FleetState};
 use crate::host::Epochs;
 use crate::monitor::Monitor;
+use crate::{Node, phones};
 
 impl Node {
     /// The shards that this node owns.
@@ -92,6 +93,16 @@ impl Node {
     /// pass the stored lists as [`Input::StoredLists`].
     pub fn lists_to_store(&self) -> Option<&PeerLists> {
         if self.is_leader() { self.people.received() } else { None }
+    }
+
+    /// Phones from equal sites, which the caller must merge into the store and then pass as [`Input::StoredPhones`].
+    pub fn phones_to_store(&self) -> Phones {
+        self.phones.as_ref().map(phones::Exchange::unstored).unwrap_or_default()
+    }
+
+    /// Whether the stored phones have caught up with some equal site since they were read.
+    pub fn has_current_phones(&self) -> bool {
+        self.phones.as_ref().is_some_and(phones::Exchange::is_current)
     }
 
     /// The site's latest recovery. While it is open, only the leader has its current progress.

@@ -8,6 +8,7 @@ use warren_control::{Change, ObjectReport};
 use warren_model::capacity::StoreSpace;
 use warren_model::notification::{PageReached, PageReport, PushRequest};
 use warren_model::people::{Names, PeerLists};
+use warren_model::phone::Phones;
 use warren_model::{
     Batch, Blocklists, ClusterView, Completion, Groups, Incarnation, Lane, NamedStandby, ObjectName, Path, Query,
     QueryResult, Shard, UnixMs,
@@ -133,6 +134,13 @@ pub enum Input {
     Accounts(Option<Names>),
     /// The peers' lists of people, as read from the store. See [`crate::Node::lists_to_store`].
     StoredLists(PeerLists),
+    /// The shared phones that have changed in the store. See [`crate::Node::phones_to_store`].
+    StoredPhones {
+        /// Their stored state.
+        phones: Phones,
+        /// Whether the store has no others. The first input must be complete.
+        is_complete: bool,
+    },
     /// The standbys that the site's hubs have named.
     Standbys(Vec<NamedStandby>),
     /// Deletion by age has paused at this time, or with `None` has resumed (see [`warren_model::clock_guard`]). It must

@@ -26,6 +26,7 @@ mod lost_input;
 pub mod monitor;
 mod output;
 mod people;
+mod phones;
 mod recovery;
 pub mod relay;
 mod router;
@@ -77,6 +78,8 @@ pub struct Node {
     /// `None` unless this node is the leader and has had an [`Input::Fleet`].
     fleet: Option<FleetState>,
     people: PeopleState,
+    /// `None` until the store's phones have been read.
+    phones: Option<phones::Exchange>,
     recovery: RecoveryState,
     admin: AdminState,
     checkpoint: Checkpoint,
@@ -110,6 +113,7 @@ impl Node {
             service: ServiceState::new(settings.standalone),
             fleet: None,
             people: PeopleState::default(),
+            phones: None,
             recovery,
             admin: AdminState::new(settings.standalone, now),
             checkpoint: Checkpoint::new(settings.lane, now),

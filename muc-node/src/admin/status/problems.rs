@@ -94,6 +94,8 @@ reasons! {
     CopyDetached,
     TooManyBookmarks,
     NtfyTopicEnded,
+    PhoneUnconfirmed,
+    UnknownGroup,
     AccountRequestsDelayed,
 }
 

@@ -8,6 +8,7 @@ use warren_os::clock;
 use warren_store::accounts::{AccountRow, CredentialKind, Transaction};
 
 use super::usable_groups;
+use crate::phones::{apply_stored, publish};
 use crate::{Accounts, Result, check_active, credentials};
 
 /// Rejections are a wave if they concern at least this many accounts, and one in [`WAVE_ONE_IN`] of all.
@@ -106,7 +107,7 @@ impl Accounts {
             for row in tx.due_refreshes(now, max)? {
                 tx.postpone_refresh(&row.name, clock::wall().plus(lease))?;
                 let is_needed = tx.rejected_since(&row.name)?.is_some()
-                    || crate::push::has_topic(tx, &row.name)?
+                    || crate::push::stored_topic(tx, &row.name)?.is_some()
                     || tx.credentials(&row.name)?.iter().any(|credential| credentials::is_valid(credential, now));
                 if let (Some(issuer), Some(subject), Some(refresh_token)) = (row.issuer, row.subject, row.refresh_token)
                 {
@@ -128,6 +129,7 @@ impl Accounts {
             let Some(mut row) = row else { return Ok(TokenFate::Kept) };
             let now = clock::wall();
             let rejected_since = tx.rejected_since(&row.name)?;
+            let before = row.clone();
             row.refresh_at = match result {
                 Refresh::Verified { groups, refresh_token, valid_for, refresh_in } => {
                     row.groups = usable_groups(groups).unwrap_or_else(|error| {
@@ -137,6 +139,7 @@ impl Accounts {
                     row.refresh_token = refresh_token.or(row.refresh_token);
                     row.valid_until = Some(now.plus(valid_for));
                     tx.set_rejected_since(&name, None)?;
+                    publish::refresh(tx, &before, &row, &settings)?;
                     move_session_expiries(tx, &name, now, |created_at, expires_at| {
                         let regular = created_at.plus(settings.clients.session_lifetime);
                         expires_at.min(regular.max(now.plus(EXTENSION_AFTER_OUTAGE)))
@@ -146,6 +149,9 @@ impl Accounts {
                 Refresh::Rejected { refresh_token, backoff, retry_for } => {
                     let since = rejected_since.unwrap_or(now);
                     row.refresh_token = refresh_token.or(row.refresh_token);
+                    if rejected_since.is_none() {
+                        publish::reject(tx, &before, &settings)?;
+                    }
                     suspend(tx, &mut row)?;
                     tx.set_rejected_since(&name, Some(since))?;
                     (now.since(since) < retry_for).then(|| backoff.next_attempt(since, now))
@@ -164,6 +170,9 @@ impl Accounts {
             };
             let discarded = if row.refresh_at.is_none() { discard_token(tx, &mut row)? } else { None };
             tx.put_account(&mut row)?;
+            if check_active(&row, &settings.clients, now).is_err() {
+                apply_stored(tx, &name, &settings)?;
+            }
             Ok(discarded.map_or(TokenFate::Kept, TokenFate::Discarded))
         })
         .await

@@ -1,18 +1,22 @@
 //! A user's choices about notifications, which the web client keeps in private XML (XEP-0049).
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 
 use jid::BareJid;
 use warren_gateway::account::Collection;
 use warren_model::notification::{Notification, Reason};
+use warren_model::push::Target;
 use warren_model::{ClientSettings, Group};
+use warren_os::clock;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountRow, Snapshot};
 use warren_xmpp::Content;
 
 use super::targets;
+use crate::phones::Standings;
 
 const NS: &str = "urn:warren:web-client:0";
+pub(crate) const CHOICES_ID: &str = "{urn:warren:web-client:0}preferences";
 /// Every node keeps the followed rooms of all accounts in memory.
 const MAX_FOLLOWED_ROOMS: usize = 500;
 
@@ -23,7 +27,7 @@ pub(super) struct Choices(Content);
 impl Choices {
     /// The choices of those accounts that have stored any.
     pub fn read(db: &mut Snapshot<'_>, accounts: &[String]) -> Result<HashMap<String, Self>, StoreError> {
-        let items = db.item_of_each(accounts, Collection::Private.name(), &format!("{{{NS}}}preferences"))?;
+        let items = db.item_of_each(accounts, Collection::Private.name(), CHOICES_ID)?;
         let parse = |xml: &[u8]| Some(Self(Content::from_canonical(xml)?.find("preferences", NS)?.children()));
         Ok(items.into_iter().filter_map(|item| Some((item.account, parse(&item.payload)?))).collect())
     }
@@ -52,24 +56,39 @@ impl Choices {
     }
 }
 
-/// The groups that follow from each account's devices: [`Group::Pageable`], and those of the rooms for which it has
-/// chosen all messages. Omits the accounts that cannot receive a push, so that they cost a room nothing.
+pub(crate) fn allows_pages(db: &mut Snapshot<'_>, account: &str) -> Result<bool, StoreError> {
+    Ok(Choices::read(db, &[account.to_owned()])?.values().all(Choices::allow_pages))
+}
+
+/// The groups that follow from each account's devices: whether it can be paged, and the rooms for which it has chosen all
+/// messages. Omits the accounts that cannot receive a push, so that they cost a room nothing.
 pub(crate) fn device_groups(
     db: &mut Snapshot<'_>,
     rows: &[AccountRow],
+    standings: &Standings,
     settings: &ClientSettings,
 ) -> Result<HashMap<String, Vec<Group>>, StoreError> {
-    let mut groups = HashMap::<_, Vec<_>>::new();
+    let now = clock::wall();
+    let mut groups = HashMap::new();
     for batch in rows.chunks(super::BATCH_RECIPIENTS) {
         let names: Vec<String> = batch.iter().map(|row| row.name.clone()).collect();
-        let names: BTreeSet<String> = targets::read(db, &names, settings)?.into_iter().map(|(name, _)| name).collect();
-        let names = Vec::from_iter(names);
-        let mut all_choices = Choices::read(db, &names)?;
-        for name in names {
-            let choices = all_choices.remove(&name).unwrap_or_default();
+        let mut devices = HashMap::<_, Vec<_>>::new();
+        for (name, target) in targets::read(db, &names, settings)? {
+            devices.entry(name).or_default().push(target);
+        }
+        let mut all_choices = Choices::read(db, &devices.keys().cloned().collect::<Vec<_>>())?;
+        for row in batch {
+            let Some(devices) = devices.get(&row.name) else { continue };
+            let choices = all_choices.remove(&row.name).unwrap_or_default();
             let rooms = choices.rooms("all").filter_map(|room| BareJid::new(&room).ok());
-            let followed = rooms.take(MAX_FOLLOWED_ROOMS).map(Group::FollowersOf);
-            groups.insert(name, followed.chain(choices.allow_pages().then_some(Group::Pageable)).collect());
+            let mut own: Vec<_> = rooms.take(MAX_FOLLOWED_ROOMS).map(Group::FollowersOf).collect();
+            let standing = standings.of(row, settings);
+            if choices.allow_pages() && standing.may_be_paged(now) {
+                let shared = standing.subscription().map(|shared| Target::Ntfy { topic: shared.topic.clone() });
+                own.push(Group::Pageable);
+                own.extend(shared.is_some_and(|shared| devices.contains(&shared)).then_some(Group::SharedTopic));
+            }
+            groups.insert(row.name.clone(), own);
         }
     }
     Ok(groups)

@@ -20,7 +20,8 @@ use super::seen::LoggedMessage;
 use super::targets;
 use crate::data::{declared_bookmarks, omitted_bookmarks};
 use crate::inbox::{archive_ref, find_message};
-use crate::{Result, address, check_active, is_admin, name_of};
+use crate::phones::Standings;
+use crate::{Result, address, is_admin, name_of};
 
 pub(super) fn select(
     db: &mut Snapshot<'_>,
@@ -68,7 +69,7 @@ pub(super) fn select(
     }
     audience.apply_choices(db, notification)?;
     audience.apply_bookmark_limit(db, &notification.room, settings)?;
-    audience.keep_admitted(db, room.id, required, settings)?;
+    audience.keep_admitted(db, notification, room.id, required, settings)?;
 
     targets.retain(|(name, _)| audience.0.contains_key(name));
     targets.sort_by_key(|(name, _)| Reverse(audience.0.get(name)));
@@ -129,18 +130,23 @@ impl Audience {
         Ok(())
     }
 
-    /// Keeps the accounts that may log in, are not banned, and have the `required` affiliation. The room has checked
+    /// Keeps the accounts that may log in or be paged, are not banned, and have the `required` affiliation. The room has checked
     /// that too, but the notification may have waited since.
     fn keep_admitted(
         &mut self,
         db: &mut Snapshot<'_>,
+        notification: &Notification,
         room: RoomId,
         required: Affiliation,
         settings: &ClientSettings,
     ) -> Result<()> {
         let now = clock::wall();
         let mut rows = db.accounts_named(&self.names())?;
-        rows.retain(|row| check_active(row, &settings.clients, now).is_ok());
+        let standings = Standings::read(db, &rows, settings)?;
+        rows.retain(|row| {
+            let standing = standings.of(row, settings);
+            if notification.is_urgent { standing.may_be_paged(now) } else { standing.may_log_in(now) }
+        });
         let mut users = Vec::new();
         for row in &rows {
             let user = address(&row.name, &settings.clients)?;

@@ -3,21 +3,33 @@
 
 use std::collections::BTreeSet;
 
+use warren_model::phone::TopicState;
 use warren_model::push::Target;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountRow, ItemRow, Snapshot, Transaction};
 
 use super::targets::{NTFY_COLLECTION, TOPIC_ID, topic};
-use crate::{Account, Accounts, Result};
+use crate::phones::publish;
+use crate::{Account, Accounts, Result, existing};
 
 /// The item that records the loss. It holds the former topic until a node has sent the last notification there.
 const LOSS_ID: &str = "lost";
 
 /// Call this wherever an account's credentials end together, because their holders could read the topic.
 pub(crate) fn revoke_topic(tx: &mut Transaction<'_>, account: &str) -> Result<()> {
+    publish::end_topic(tx, account, TopicState::Revoked)?;
     if let Some(item) = tx.item(account, NTFY_COLLECTION, TOPIC_ID)? {
         tx.delete_item(account, NTFY_COLLECTION, TOPIC_ID)?;
         tx.put_item(&ItemRow { id: LOSS_ID.to_owned(), ..item })?;
+    }
+    Ok(())
+}
+
+/// Follows an equal site that has revoked the topic. That site sends the last notification.
+pub(crate) fn record_loss(tx: &mut Transaction<'_>, account: &str) -> Result<()> {
+    if let Some(item) = tx.item(account, NTFY_COLLECTION, TOPIC_ID)? {
+        tx.delete_item(account, NTFY_COLLECTION, TOPIC_ID)?;
+        tx.put_item(&ItemRow { id: LOSS_ID.to_owned(), payload: Vec::new(), ..item })?;
     }
     Ok(())
 }
@@ -78,7 +90,13 @@ impl Accounts {
     /// Records that the user wants no new topic.
     pub async fn accept_lost_topic(&self, account: &Account) -> Result<()> {
         let name = account.name.clone();
-        self.write(move |tx| forget_loss(tx, &name)).await
+        let settings = self.current_settings()?;
+        self.write(move |tx| {
+            let row = existing(tx, &name)?;
+            publish::turn_off(tx, &row, &settings)?;
+            forget_loss(tx, &name)
+        })
+        .await
     }
 
     /// Waits until this node has applied all changes to accounts that are stored by now.

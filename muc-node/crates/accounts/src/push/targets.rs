@@ -2,15 +2,17 @@
 
 use data_encoding::BASE32_NOPAD;
 use warren_model::notification::Notification;
+use warren_model::phone::TopicState;
 use warren_model::push::{Push, Target};
 use warren_model::{ClientSettings, UnixMs};
 use warren_os::clock;
 use warren_store::StoreError;
-use warren_store::accounts::{AccountKind, ItemRow, Snapshot, SubscriptionRow};
+use warren_store::accounts::{AccountKind, ItemRow, Snapshot, SubscriptionRow, Transaction};
 
 use super::lost_topics::forget_loss;
 use crate::credentials::token_hash;
-use crate::{Account, Accounts, Error, Result, address, random};
+use crate::phones::publish;
+use crate::{Account, Accounts, Error, Result, address, existing, random};
 
 /// The gateway does not know this collection, so XMPP clients can neither read nor write it.
 pub(super) const NTFY_COLLECTION: &str = "ntfy";
@@ -51,8 +53,30 @@ pub fn is_secret_item(item: &ItemRow) -> bool {
     item.collection == NTFY_COLLECTION
 }
 
-pub(crate) fn has_topic(db: &mut Snapshot<'_>, account: &str) -> Result<bool> {
-    Ok(db.item(account, NTFY_COLLECTION, TOPIC_ID)?.is_some())
+pub(crate) fn stored_topic(db: &mut Snapshot<'_>, account: &str) -> Result<Option<String>, StoreError> {
+    Ok(db.item(account, NTFY_COLLECTION, TOPIC_ID)?.map(|item| topic(&item.payload)))
+}
+
+pub(crate) fn accounts_with_topic(db: &mut Snapshot<'_>) -> Result<Vec<String>, StoreError> {
+    let items = db.all_items_in(NTFY_COLLECTION)?.into_iter();
+    Ok(items.filter(|item| item.id == TOPIC_ID).map(|item| item.account).collect())
+}
+
+pub(crate) fn store_topic(tx: &mut Transaction<'_>, account: &str, topic: &str) -> Result<()> {
+    forget_loss(tx, account)?;
+    let collection = NTFY_COLLECTION.to_owned();
+    Ok(tx.put_item(&ItemRow {
+        account: account.to_owned(),
+        collection,
+        id: TOPIC_ID.to_owned(),
+        payload: topic.into(),
+    })?)
+}
+
+/// Deletes the topic at its user's wish.
+pub(crate) fn drop_topic(tx: &mut Transaction<'_>, account: &str) -> Result<()> {
+    forget_loss(tx, account)?;
+    Ok(tx.delete_item(account, NTFY_COLLECTION, TOPIC_ID)?)
 }
 
 impl Accounts {
@@ -65,7 +89,7 @@ impl Accounts {
     /// The account's ntfy topic.
     pub async fn ntfy_topic(&self, account: &Account) -> Result<Option<String>> {
         let name = account.name.clone();
-        self.read(move |db| Ok(db.item(&name, NTFY_COLLECTION, TOPIC_ID)?.map(|item| topic(&item.payload)))).await
+        self.read(move |db| Ok(stored_topic(db, &name)?)).await
     }
 
     /// Gives the account of the browser session `token` a new ntfy topic with 120 random bits.
@@ -81,19 +105,22 @@ impl Accounts {
         }
         self.0.queues.admit_write(&account.jid, 0)?;
         let hash = token_hash(token);
+        let settings = self.current_settings()?;
         self.write(move |tx| {
             let session = tx.session(&hash)?;
             let session = session.ok_or_else(|| Error::Expired("your session has ended: log in again".to_owned()))?;
             let account = session.account;
+            let row = existing(tx, &account)?;
+            publish::check_unbarred(tx, &row, &settings)?;
             match target {
                 Target::Browser { endpoint, p256dh, auth } => {
                     let keys = [p256dh, auth].concat();
                     tx.put_subscription(&SubscriptionRow { session: session.id, account, endpoint, keys })?;
                 }
                 Target::Ntfy { topic } => {
-                    forget_loss(tx, &account)?;
-                    let collection = NTFY_COLLECTION.to_owned();
-                    tx.put_item(&ItemRow { account, collection, id: TOPIC_ID.to_owned(), payload: topic.into() })?;
+                    publish::end_topic(tx, &account, TopicState::Ended)?;
+                    store_topic(tx, &account, &topic)?;
+                    publish::new_topic(tx, &row, &settings)?;
                 }
             }
             Ok(())
@@ -130,9 +157,14 @@ impl Accounts {
     pub async fn remove_push_target(&self, account: &str, target: &Target) -> Result<()> {
         let account = account.to_owned();
         let target = target.clone();
+        let settings = self.current_settings()?;
         self.write(move |tx| match target {
             Target::Browser { endpoint, .. } => Ok(tx.delete_subscription(&account, &endpoint)?),
-            Target::Ntfy { .. } => Ok(tx.delete_item(&account, NTFY_COLLECTION, TOPIC_ID)?),
+            Target::Ntfy { .. } => {
+                let row = existing(tx, &account)?;
+                publish::turn_off(tx, &row, &settings)?;
+                drop_topic(tx, &account)
+            }
         })
         .await
     }

@@ -245,6 +245,9 @@ pub(crate) fn handle_stanza(node: &mut Node, stanza: Stanza, now: Now) {
     if crate::people::accepts(&stanza, node.config.site()) {
         return crate::people::route(node, stanza, now);
     }
+    if crate::phones::accepts(&stanza, node.config.site()) {
+        return crate::phones::route(node, stanza, now);
+    }
     if fleet::accepts(&stanza, node.config.site()) {
         return fleet::route(node, stanza, now);
     }

@@ -18,6 +18,7 @@ mod keys;
 pub(crate) mod memberships;
 mod networks;
 mod people;
+pub(crate) mod phones;
 mod positions;
 mod read;
 pub(crate) mod reserved;

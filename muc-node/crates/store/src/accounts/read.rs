@@ -69,6 +69,11 @@ impl<'a> Snapshot<'a> {
         self.select("name > ?1 ORDER BY name LIMIT ?2", [after.into(), max.into()])
     }
 
+    /// Lists the names of all accounts.
+    pub fn account_names(&mut self) -> Result<Vec<String>> {
+        self.query(Statement::new("SELECT name FROM account", []), Columns::get)
+    }
+
     /// Lists all accounts of one kind.
     pub fn accounts_of_kind(&mut self, kind: AccountKind) -> Result<Vec<AccountRow>> {
         self.select("kind = ?1", [kind.value()])

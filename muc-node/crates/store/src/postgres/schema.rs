@@ -82,6 +82,7 @@ const STEPS: &[Step] = &[
         crate::sql::tombstone::reservation!("ADD COLUMN IF NOT EXISTS", "bool"),
     ),
     migration::STORE_SHARES,
+    Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
 ];
 

@@ -69,6 +69,7 @@ const STEPS: &[Step] = &[
     Step::new("index all affiliations by user", crate::accounts::memberships::INDEX),
     Step::new("reserve the addresses of private rooms", crate::sql::tombstone::reservation!("ADD COLUMN", "INTEGER")),
     migration::STORE_SHARES,
+    Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
 ];
 
