@@ -70,7 +70,7 @@ ipFamilyPolicy: ""
 
 certificate:
   # A cert-manager issuer for the certificate of DOMAIN, rooms.DOMAIN and the host of clients.publicUrl. It must use DNS-01
-  # challenges.
+  # challenges. On an equal site with clients.ingress and serviceType=ClusterIP, it gets only that host, so HTTP-01 works too.
   issuer: ""
   # ClusterIssuer, Issuer (in the release's namespace), or the kind and API group of an external issuer.
   issuerKind: ClusterIssuer

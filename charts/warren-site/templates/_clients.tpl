@@ -64,6 +64,9 @@ operator's Service. `host` is the host of `publicUrl`, if that is a DNS name. */
 {{- define "site.clientsSpec" }}
 {{- $clients := include "site.clients" . | fromYaml }}
 {{- $tls := dict "secretName" (include "site.certificate" . | default $clients.name) }}
+{{- if include "site.certifiesOnlyIngress" . }}
+{{- $_ := set $tls "secretName" $clients.name }}
+{{- end }}
 {{- $networking := dict "serviceType" .Values.serviceType }}
 {{- with .Values.ipFamilyPolicy }}
 {{- $_ := set $networking "ipFamilyPolicy" . }}
@@ -110,7 +113,9 @@ At your OpenID provider, register the redirect URI {{ $clients.publicUrl }}/oidc
 {{- $spec := include "site.clientsSpec" . | fromYaml }}
   address        serviceType=LoadBalancer exposes ports 5222, 5223 and 443. Point DNS for {{ $clients.domain }} at the address shown by:
                  kubectl get service {{ $clients.name }} -n {{ .Release.Namespace }}
-{{- if eq $spec.tls.secretName $clients.name }}
+{{- if include "site.certifiesOnlyIngress" . }}
+                 That serves XMPP clients, and adds {{ $clients.domain }} to the certificate, whose issuer then needs DNS-01 challenges.
+{{- else if eq $spec.tls.secretName $clients.name }}
   certificate    Set certificate.issuer to a cert-manager ClusterIssuer. Clients reject the current self-signed certificate.
 {{- end }}
 {{- if not (hasPrefix "https://" $clients.publicUrl) }}

@@ -70,6 +70,16 @@
 {{- $values.secret | default (printf "%s-equal-sites-tls" (include "warren.name" .)) }}
 {{- end }}
 
+{{- /* Whether certificate.issuer serves only the Ingress. Equal sites present another certificate to each other, and no XMPP
+client reaches a ClusterIP Service from outside. With only the Ingress's host, an HTTP-01 challenge can succeed. */}}
+{{- define "site.certifiesOnlyIngress" -}}
+{{- if and (include "site.equalSite" .) .Values.certificate.issuer (not .Values.certificate.secret) }}
+{{- $clients := include "site.clients" . | fromYaml }}
+{{- $type := ((.Values.service.clients).networking).serviceType | default .Values.serviceType }}
+{{- if and $clients.ingress.enabled (not $clients.ingress.tlsSecret) (eq $type "ClusterIP") }}true{{ end }}
+{{- end }}
+{{- end }}
+
 {{- /* The fields `equalSites`, `transport` and `networking` of the MucService. */}}
 {{- define "site.equalSitesSpec" }}
 {{- $secret := include "site.equalSitesCertificate" . }}
@@ -85,10 +95,11 @@
 {{- $transport := merge (deepCopy (.Values.service.transport | default dict)) (dict "s2s" $s2s) }}
 {{- $type := (.Values.service.networking).serviceType | default (eq .Values.serviceType "NodePort" | ternary "NodePort" "LoadBalancer") }}
 {{- $networking := dict "serviceType" $type }}
-{{- /* The host name differs between the sites, so their shared values could not hold this annotation. */}}
+{{- /* The host name differs between the sites, so their shared values could not hold these annotations. external-dns reads only
+the first from version 0.22 on, and only the second before. */}}
 {{- $host := regexReplaceAll ":[0-9]+$" (include "site.equalSite" . | fromYaml).address "" }}
 {{- if and (eq $type "LoadBalancer") (not (regexMatch "^[0-9.]+$|:" $host)) }}
-{{- $_ := set $networking "annotations" (dict "external-dns.alpha.kubernetes.io/hostname" $host) }}
+{{- $_ := set $networking "annotations" (dict "external-dns.kubernetes.io/hostname" $host "external-dns.alpha.kubernetes.io/hostname" $host) }}
 {{- end }}
 {{- dict "equalSites" $equalSites "transport" $transport "networking" $networking | toYaml }}
 {{- end }}

@@ -11,6 +11,9 @@
 {{- if and $clients.host (not (or $clients.httpRoute.enabled (and $clients.ingress.enabled $clients.ingress.tlsSecret))) }}
 {{- $names = append $names $clients.host | uniq }}
 {{- end }}
+{{- if include "site.certifiesOnlyIngress" . }}
+{{- $names = list $clients.host }}
+{{- end }}
 apiVersion: cert-manager.io/v1
 kind: Certificate
 metadata:

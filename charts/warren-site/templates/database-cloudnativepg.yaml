@@ -85,10 +85,11 @@ spec: {{- mergeOverwrite $spec $own | toYaml | nindent 2 }}
 {{- if not (regexMatch `^@|^\S+(\s+\S+){5}$` $schedule) }}
 {{- fail "database.scheduledBackup.schedule: CloudNativePG needs six fields, of which the first is the second. \"0 17 2 * * *\" means daily at 02:17" }}
 {{- end }}
-{{- $method := .method | default "barmanObjectStore" }}
+{{- /* CloudNativePG's own default is barmanObjectStore, which it removes in version 1.31. */}}
+{{- $method := .method | default (hasKey ($own.backup | default dict) "barmanObjectStore" | ternary "barmanObjectStore" "plugin") }}
 {{- if eq $method "plugin" }}
 {{- if not (and $own.plugins (.pluginConfiguration).name) }}
-{{- fail "database.scheduledBackup: the method plugin needs pluginConfiguration.name, and that plugin in database.cluster.plugins" }}
+{{- fail "database.scheduledBackup: the method plugin needs pluginConfiguration.name, and that plugin in database.cluster.plugins (docs/backup-kubernetes.md#cloudnativepg)" }}
 {{- end }}
 {{- else if not (hasKey ($own.backup | default dict) $method) }}
 {{- fail (printf "database.scheduledBackup: the method %s needs database.cluster.backup.%s. Set that value, or another method" $method $method) }}
@@ -101,7 +102,7 @@ metadata:
   namespace: {{ $.Release.Namespace }}
   labels: {{- include "warren.common" $ | nindent 4 }}
   {{- include "warren.annotations" (list $ 2) }}
-spec: {{- set (deepCopy .) "cluster" (dict "name" $name) | toYaml | nindent 2 }}
+spec: {{- merge (dict "cluster" (dict "name" $name) "method" $method) (deepCopy .) | toYaml | nindent 2 }}
 {{- end }}
 {{- else if or $own .Values.database.scheduledBackup }}
 {{- fail "database.cluster and database.scheduledBackup apply only to the chart's CloudNativePG database. Remove them, or set database.kind=cloudnativepg for a new site. To move an existing one, see docs/production.md#another-database" }}

@@ -38,6 +38,14 @@ fn documented_values_schedule_a_backup_of_the_cluster() {
     assert_eq!(backup["cluster"]["name"], "warren-database");
     let plugin = &find(&all, "Cluster warren-database")["spec"]["plugins"][0];
     assert_eq!(backup["pluginConfiguration"]["name"], plugin["name"]);
+    assert_eq!(backup["method"], "plugin");
+}
+
+#[test]
+fn cluster_with_the_built_in_object_store_keeps_that_method() {
+    let set = "--set=database.cluster.backup.barmanObjectStore.a=b,database.scheduledBackup.schedule=@daily";
+    let all = site(&[CLOUD_NATIVE_PG, set]);
+    assert_eq!(find(&all, "ScheduledBackup warren-database")["spec"]["method"], "barmanObjectStore");
 }
 
 #[test]
@@ -59,7 +67,12 @@ fn values_that_cannot_work_are_refused() {
         ("cloudnativepg", "backup.claimName=dumps", "use database.scheduledBackup"),
         ("cloudnativepg", "database.cluster.storage.size=1Gi", "set storage.size"),
         ("cloudnativepg", "database.scheduledBackup.schedule=17 2 * * *", "six fields"),
-        ("cloudnativepg", "database.scheduledBackup.schedule=@daily", "needs database.cluster.backup."),
+        ("cloudnativepg", "database.scheduledBackup.schedule=@daily", "needs pluginConfiguration.name"),
+        (
+            "cloudnativepg",
+            "database.scheduledBackup.schedule=@daily,database.scheduledBackup.method=volumeSnapshot",
+            "needs database.cluster.backup.volumeSnapshot",
+        ),
     ] {
         let error = try_render(SITE, &[OPERATOR, &format!("--set=database.kind={kind},{set}")]).expect_err(set);
         assert!(error.contains(remedy), "{set}: {error}");

@@ -39,19 +39,32 @@ fn name_of_a_site_selects_its_domains_addresses_and_certificates() {
         assert_eq!(spec["homeDomains"], json!([users]));
         assert_eq!(spec["clients"]["domain"], users);
         assert_eq!(spec["clients"]["publicUrl"], format!("https://{web}"));
-        assert_eq!(spec["clients"]["tls"]["secretName"], "warren-tls");
+        assert_eq!(spec["clients"]["tls"]["secretName"], "warren-clients");
         assert_eq!(spec["transport"], json!({"s2s": {"tls": {"secretName": "warren-equal-sites-tls"}}}));
         let ca = json!({"name": "warren-equal-sites-tls", "key": "ca.crt"});
         assert_eq!(spec["equalSites"], json!({"sites": list, "caSecretRef": ca}));
-        let annotations = json!({"external-dns.alpha.kubernetes.io/hostname": rooms});
+        let annotations =
+            json!({"external-dns.kubernetes.io/hostname": rooms, "external-dns.alpha.kubernetes.io/hostname": rooms});
         assert_eq!(spec["networking"], json!({"serviceType": "LoadBalancer", "annotations": annotations}));
         assert_eq!(spec["allowedRooms"]["tenants"], json!([{"namespace": "payments", "equalSites": true}]));
 
         let certificate = &find(&all, "Certificate warren-equal-sites-tls")["spec"];
         assert_eq!(certificate["dnsNames"], json!([rooms, users]));
         assert_eq!(certificate["issuerRef"], json!({"kind": "Issuer", "name": "equal-sites"}));
-        assert_eq!(find(&all, "Certificate warren-tls")["spec"]["dnsNames"], json!([users, rooms, web]));
-        assert_eq!(find(&all, "Ingress warren-web")["spec"]["rules"][0]["host"], web);
+        assert_eq!(find(&all, "Certificate warren-tls")["spec"]["dnsNames"], json!([web]));
+        let ingress = &find(&all, "Ingress warren-web")["spec"];
+        assert_eq!(ingress["rules"][0]["host"], web);
+        assert_eq!(ingress["tls"][0]["secretName"], "warren-tls");
+    }
+}
+
+#[test]
+fn site_that_admits_xmpp_clients_presents_the_issuers_certificate_for_its_domain() {
+    for set in ["serviceType=LoadBalancer", "service.clients.networking.serviceType=NodePort"] {
+        let all = try_site("east", set).expect(set);
+        assert_eq!(find(&all, "MucService warren")["spec"]["clients"]["tls"]["secretName"], "warren-tls");
+        let names = json!(["east.example.org", "rooms.east.example.org", "chat.east.example.org"]);
+        assert_eq!(find(&all, "Certificate warren-tls")["spec"]["dnsNames"], names);
     }
 }
 

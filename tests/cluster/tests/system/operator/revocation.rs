@@ -9,7 +9,9 @@ use warren_cluster::{Cluster, eventually};
 use warren_testkit::direct::files::request_at;
 use warren_testkit::direct::{Connector, DirectClient};
 
-use super::world::{Process, REQUIRED_CAPABILITIES, World, free_addr, object, room, scenario, secret, slice};
+use super::world::{
+    Process, REQUIRED_CAPABILITIES, World, condition, free_addr, object, room, scenario, secret, slice,
+};
 
 const OLD: &str = "the-old-credential";
 const NEW: &str = "the-new-credential";
@@ -119,11 +121,26 @@ impl Site {
         .await
     }
 
-    /// Waits until the generated Secret has a token, and returns it.
+    /// Waits until the Secret `name` has `key`, and returns its value.
+    async fn generated(&self, name: &str, key: &str) -> Result<String> {
+        eventually(&format!("{name} has the key {key}"), async || {
+            let secret = self.world.get("secret", name).await?;
+            Ok(String::from_utf8(BASE64.decode(secret["data"][key].as_str().context("no such key")?.as_bytes())?)?)
+        })
+        .await
+    }
+
     async fn generated_token(&self) -> Result<String> {
-        eventually("the Secret has a token", async || {
-            let secret = self.world.get("secret", "ops-webhook-alerts").await?;
-            Ok(String::from_utf8(BASE64.decode(secret["data"]["token"].as_str().context("no token")?.as_bytes())?)?)
+        self.generated("ops-webhook-alerts", "token").await
+    }
+
+    async fn expect_read(&self, api: &str, token: &str, status: u16) -> Result<()> {
+        let url = format!("{api}/alerts");
+        let bearer = format!("Bearer {token}");
+        eventually(&format!("{url} responds with {status}"), async || {
+            let response = request_at(self.http, "GET", &url, &[("Authorization", bearer.as_str())], b"").await?;
+            ensure!(response.status == status, "{}", response.status);
+            Ok(())
         })
         .await
     }
@@ -275,5 +292,60 @@ fn generated_secret_loses_the_labels_and_annotations_that_its_room_has_lost() {
         .await?;
         ensure!(site.generated_token().await? == token);
         Ok(())
+    });
+}
+
+#[test]
+fn generated_api_token_reads_only_its_room_and_never_returns_once_it_is_revoked() {
+    scenario(async |cluster| {
+        let mut site = Site::start(cluster, "api").await?;
+        let with_api = json!({"api": {"generateSecret": true}});
+        site.world.apply(&room("ops", &with_api)).await?;
+        site.world.apply(&room("other", &with_api)).await?;
+        let api = site.generated("ops-api", "url").await?;
+        let other_api = site.generated("other-api", "url").await?;
+        let first = site.generated("ops-api", "token").await?;
+        site.expect_read(&api, &first, 200).await?;
+        site.expect_read(&other_api, &site.generated("other-api", "token").await?, 200).await?;
+        site.expect_read(&other_api, &first, 401).await?;
+
+        site.kubectl(&["delete", "secret", "ops-api"]).await?;
+        site.expect_read(&api, &first, 401).await?;
+        let second = site.generated("ops-api", "token").await?;
+        site.expect_read(&api, &second, 200).await?;
+
+        // A new leader must find the Secret that the spec no longer names.
+        site.stop_operator().await?;
+        site.world.apply(&room("ops", &json!({}))).await?;
+        site.restart().await?;
+        site.world.wait_for_condition("froom", "ops", "Programmed", "True").await?;
+        site.expect_read(&api, &second, 401).await?;
+        site.world.apply(&room("ops", &with_api)).await?;
+        site.world.wait_for_condition("froom", "ops", "Programmed", "True").await?;
+        let third = site.generated("ops-api", "token").await?;
+        site.expect_read(&api, &third, 200).await?;
+        site.expect_read(&api, &second, 401).await?;
+
+        site.kubectl(&["annotate", "froom", "ops", "warren.chat/paused=true"]).await?;
+        site.kubectl(&["delete", "secret", "ops-api"]).await?;
+        site.expect_read(&api, &third, 401).await
+    });
+}
+
+#[test]
+fn api_and_webhook_whose_secrets_have_one_name_do_not_share_a_token() {
+    scenario(async |cluster| {
+        let site = Site::start(cluster, "clash").await?;
+        site.world.apply(&room("ops", &json!({"webhooks": [{"name": "api", "generateSecret": true}]}))).await?;
+        let token = site.generated("ops-webhook-api", "token").await?;
+        site.world.apply(&room("ops-webhook", &json!({"api": {"generateSecret": true}}))).await?;
+        eventually("the second room is refused", async || {
+            let accepted = condition(&site.world.get("froom", "ops-webhook").await?, "Accepted");
+            ensure!(accepted["reason"] == "ForeignObject", "{accepted}");
+            Ok(())
+        })
+        .await?;
+        site.expect_read(&format!("http://{}/api/rooms/ops-webhook", site.http), &token, 401).await?;
+        site.expect_post("api", &token, 200).await
     });
 }
