@@ -19,7 +19,6 @@ service:
     notifications:
       ntfy: {url: https://ntfy.example.org, tokenSecretRef: {name: company, key: ntfy}, includeText: true}
 certificate: {issuer: letsencrypt}
-server: {enabled: false}
 lobby: {enabled: false}
 database: {kind: pod}
 image: {registry: registry.example.org/warren}

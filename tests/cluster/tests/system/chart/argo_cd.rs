@@ -4,6 +4,7 @@ use std::{process::Command, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use tempfile::TempDir;
 use warren_cluster::{
     Cluster, Namespace,
     argo_cd::{ArgoCd, health},
@@ -81,10 +82,32 @@ fn application_set_installs_each_equal_site_of_its_values() {
         let found = site.kubectl(&["get", "mucs/chat", path]).await?;
         ensure!(found == format!("rooms.{name}.example.org: east west north"), "{name} has {found}");
         site.kubectl(&["get", "issuer/equal-sites", "certificate/chat-equal-sites-tls"]).await?;
-        site.kubectl(&["create", "secret", "generic", "company-login", "--from-literal=secret=sesame"]).await?;
-        site.kubectl(&["create", "secret", "generic", "ntfy", "--from-literal=token=tk_sesame"]).await?;
+        let keys = ["--from-literal=login=sesame", "--from-literal=ntfy=tk_sesame"];
+        site.kubectl(&["create", "secret", "generic", "company", keys[0], keys[1]]).await?;
         supply_secret(cluster, name, site, "chat-tls", &certificate(name)?).await?;
         supply_secret(cluster, name, site, "chat-equal-sites-tls", &certificate(name)?).await
+    });
+}
+
+#[test]
+fn application_set_installs_the_operator_of_an_equal_site() {
+    run_longer(EXTRA_TIME, async {
+        let cluster = Cluster::local().await?;
+        let kubectl = cluster.kubectl();
+        // One API server can hold only one operator.
+        let argo = ArgoCd::start(&cluster, &["east"]).await?;
+        let (_git, set) = commit_example("equal-sites/operator.yaml")?;
+        kubectl.run_with(&["apply", "-f", "-"], &set).await?;
+        let is_synced = async || {
+            let path = "-o=jsonpath={.status.sync.status} {.status.operationState.phase}";
+            let status = kubectl.run(&["get", "application/warren-east", "-n=argocd", path]).await?;
+            ensure!(status == "Synced Succeeded", "{status}");
+            Ok(())
+        };
+        eventually_slow("the operator is synced", is_synced).await.with_context(|| argo.report())?;
+        let images = kubectl.run(&["get", "deployments", "-n=warren-system", "-o=jsonpath={..image}"]).await?;
+        ensure!(images.starts_with("registry.example.org/warren/warren-operator:"), "{images}");
+        Ok(())
     });
 }
 
@@ -123,19 +146,25 @@ fn install_example(dir: &str, sites: &[&str], complete: impl AsyncFn(&Cluster, &
         install_schemaless(&kubectl, "cert-manager.io", "v1", "Namespaced", &certificates).await?;
         let argo = ArgoCd::start(&cluster, sites).await?;
 
-        let git = tempfile::tempdir()?;
-        let script = "cp -r \"$0/charts\" \"$0/integrations\" . && git init -q && git add . && \
-                      git -c user.name=Test -c user.email=test@example.org commit -qm 'Declare the fleet'";
-        ensure!(Command::new("sh").args(["-c", script, REPOSITORY]).current_dir(&git).status()?.success());
-        let set = std::fs::read_to_string(git.path().join(format!("integrations/argo-cd/{dir}/applicationset.yaml")))?;
-        let example_url = "https://git.example.org/warren.git";
-        ensure!(set.matches(example_url).count() == set.matches("repoURL").count());
-        let set = set.replace(example_url, &format!("file://{}", git.path().display()));
+        let (_git, set) = commit_example(&format!("{dir}/applicationset.yaml"))?;
         // All sites share one API server here.
         let set = set.replace("namespace: warren", "namespace: 'chat-{{ .name }}'");
         kubectl.run_with(&["apply", "-f", "-"], &set).await?;
         Box::pin(check_fleet(&cluster, sites, complete)).await.with_context(|| argo.report())
     });
+}
+
+/// Returns a Git repository with the charts and the examples, and the ApplicationSet in `file` with its URL.
+fn commit_example(file: &str) -> Result<(TempDir, String)> {
+    let git = tempfile::tempdir()?;
+    let script = "cp -r \"$0/charts\" \"$0/integrations\" . && git init -q && git add . && \
+                  git -c user.name=Test -c user.email=test@example.org commit -qm 'Declare the fleet'";
+    ensure!(Command::new("sh").args(["-c", script, REPOSITORY]).current_dir(&git).status()?.success());
+    let set = std::fs::read_to_string(git.path().join("integrations/argo-cd").join(file))?;
+    let example_url = "https://git.example.org/warren.git";
+    ensure!(set.matches(example_url).count() == set.matches("repoURL").count());
+    let set = set.replace(example_url, &format!("file://{}", git.path().display()));
+    Ok((git, set))
 }
 
 async fn check_fleet(
