@@ -39,7 +39,7 @@ pub enum Response {
 pub struct Received {
     /// The name of the subscription, or the ntfy topic.
     pub recipient: String,
-    /// The JSON, after any decryption.
+    /// The JSON, after any decryption. A request that clears a notification has its sequence id under `clear`.
     pub payload: Value,
     /// The names are in lower case.
     pub headers: BTreeMap<String, String>,
@@ -133,6 +133,9 @@ async fn serve(
 }
 
 fn decode(path: &str, headers: BTreeMap<String, String>, body: Vec<u8>) -> Result<Received> {
+    if let Some((topic, sequence)) = path.strip_suffix("/clear").and_then(|path| path[1..].split_once('/')) {
+        return Ok(Received { recipient: topic.to_owned(), payload: json!({"clear": sequence}), headers, body });
+    }
     let name = path.strip_prefix("/push/");
     let payload: Value = match name {
         Some(name) => serde_json::from_slice(&decrypt(&key_of(name), &body)?)?,

@@ -5,6 +5,7 @@
 
 mod account;
 mod account_link;
+mod acknowledge;
 mod admin;
 mod assets;
 mod chat;

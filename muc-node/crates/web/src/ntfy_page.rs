@@ -79,7 +79,7 @@ impl Action {
     pub fn confirmation(self) -> Option<&'static str> {
         match self {
             Self::Replace => Some("You have a new topic. Subscribe to it on each of your devices."),
-            Self::Test => Some("The ntfy server has accepted the test notification. Check your device."),
+            Self::Test => Some("The ntfy server has accepted a test page. Check that your phone has rung."),
             Self::On | Self::Off => None,
         }
     }

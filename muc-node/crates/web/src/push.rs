@@ -122,7 +122,7 @@ async fn attempt(sites: &watch::Receiver<Arc<Website>>, job: Job) {
             sender.queues().finish(job, &Err(failure), Instant::now());
             // A late response shows that the service is only slow, so the retry will wait for its own.
             if request.await.is_ok() {
-                sender.queues().observe(service, &push.account, &Ok(()), Instant::now());
+                sender.queues().observe_late_success(service, &push.account, Instant::now());
             }
             return;
         }
@@ -154,7 +154,7 @@ async fn post(
     notification: Option<&Notification>,
 ) -> Result<(), Failure> {
     let services = site.services();
-    let result = services.push.configure(site).post(site, target, notification).await;
+    let result = services.push.configure(site).post(site, account, target, notification).await;
     if result == Err(Failure::Gone)
         && let Err(error) = services.accounts.remove_push_target(account, target).await
     {

@@ -14,8 +14,8 @@ use crate::origin::{self, PublicUrl};
 use crate::response::{self, Refusal};
 use crate::site::CurrentSite;
 use crate::{
-    account, account_link, admin, assets, chat, files, headers, login, ntfy_page, oidc, session, setup, subscriptions,
-    webhook, websocket,
+    account, account_link, acknowledge, admin, assets, chat, files, headers, login, ntfy_page, oidc, session, setup,
+    subscriptions, webhook, websocket,
 };
 
 /// Each request must have the extensions [`CurrentSite`], [`Peer`] and [`Scheme`]. A layer applies to the routes
@@ -50,6 +50,7 @@ pub(super) fn new() -> Router {
         // A token authenticates a webhook, and its sender may use an internal name. Any `Host` is therefore accepted.
         .nest("/hooks", webhook::routes())
         .merge(files::signed_routes())
+        .route(acknowledge::ROUTE, any(acknowledge::press))
         .route(websocket::PATH, any(websocket::upgrade))
         .route("/.well-known/host-meta", any(websocket::host_meta))
         .route("/.well-known/host-meta.json", any(websocket::host_meta_json))

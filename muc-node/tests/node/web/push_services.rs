@@ -1,5 +1,6 @@
 //! Push services that fail, are slow or are not allowed.
 
+mod button;
 mod pages;
 
 use std::time::Duration;
@@ -56,6 +57,13 @@ spec:
         site
     }
 
+    /// Ann has a topic at `ntfy`.
+    async fn with_ntfy(ntfy: &PushService) -> Self {
+        let site = Self::start(&format!("ntfy: {{url: '{}'}}", ntfy.origin()), "").await;
+        site.create_topic().await;
+        site
+    }
+
     pub async fn post(&self, path: &str, body: &str) -> client::Response {
         submit(self.site.addr, path, &self.cookie, body).await
     }
@@ -91,6 +99,27 @@ spec:
     pub async fn page(&self, text: &str) {
         let response = http(self.site.addr, &format!("POST /hooks/bridge/siren/{TOKEN}"), &[], text).await;
         assert_eq!(response.status, 200, "{response:?}");
+    }
+
+    /// Posts a critical alert in a group of its own. `status` is `firing` or `resolved`.
+    pub async fn alert(&self, name: &str, status: &str) {
+        let labels = json!({"alertname": name, "severity": "critical"});
+        let alert = json!({"status": status, "labels": labels, "fingerprint": name});
+        let body = json!({"version": "4", "status": status, "groupKey": name, "alerts": [alert]});
+        let request = format!("POST /hooks/bridge/alerts/{TOKEN}");
+        let response = http(self.site.addr, &request, &[("Content-Type", "application/json")], &body.to_string()).await;
+        assert_eq!(response.status, 200, "{response:?}");
+    }
+
+    /// Requests the URL of a page's button, without a login.
+    pub async fn request_button(&self, method: &str, url: &str) -> client::Response {
+        let path = url.strip_prefix(&format!("http://localhost:{}", self.site.addr.port())).expect(url);
+        http(self.site.addr, &format!("{method} {path}"), &[], "").await
+    }
+
+    /// The line of `muc-node alerts` for the alert `name`, or an empty one.
+    pub async fn listed(&self, name: &str) -> String {
+        self.site.ok("alerts").await.lines().find(|line| line.contains(name)).unwrap_or_default().to_owned()
     }
 
     /// The stanza id of the message with this text.

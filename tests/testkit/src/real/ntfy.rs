@@ -90,6 +90,9 @@ impl Ntfy {
 pub struct Page {
     pub title: String,
     pub text: String,
+    pub sequence: String,
+    /// The URL to which "Acknowledge" posts.
+    pub button: Option<String>,
 }
 
 impl Page {
@@ -118,11 +121,18 @@ impl Subscriber {
         loop {
             let message = self.next().await?;
             if message["priority"] == MAX_PRIORITY {
-                let [title, text] =
-                    ["title", "message"].map(|key| message[key].as_str().unwrap_or_default().to_owned());
-                return Ok(Page { title, text });
+                let [title, text, sequence] =
+                    ["title", "message", "sequence_id"].map(|key| message[key].as_str().unwrap_or_default().to_owned());
+                let button = message["actions"][0]["url"].as_str().map(str::to_owned);
+                return Ok(Page { title, text, sequence, button });
             }
         }
+    }
+
+    /// Waits until a notification is cleared, and returns its sequence id. It skips all messages.
+    pub async fn next_clear(&mut self) -> Result<String> {
+        let event = self.event("message_clear").await?;
+        Ok(event["sequence_id"].as_str().context("the event has no sequence id")?.to_owned())
     }
 
     async fn event(&mut self, kind: &str) -> Result<Value> {

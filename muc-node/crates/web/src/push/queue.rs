@@ -26,7 +26,7 @@ const MAX_PAGE_WAIT: Duration = Duration::from_secs(2);
 /// The time until the retry of a page that has been refused, for example because of a wrong token.
 const REFUSED_PAGE_DELAY: Duration = Duration::from_secs(30);
 /// A service counts as silent once a request has failed after this long. A page then waits no longer for its response,
-/// because the service may have lost the request and recovered since.
+/// because the service may have lost the request and recovered since. See [`Queues::should_abandon`].
 pub(super) const SILENCE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The concurrent requests of one queue.
 pub(super) const MAX_URGENT_REQUESTS: usize = 32;
@@ -82,12 +82,23 @@ struct ServiceState {
     ordinary: Queue,
     /// The first accounts for which the service has been unavailable since its last other response.
     unreachable: BTreeSet<String>,
-    /// See [`SILENCE_TIMEOUT`].
-    is_silent: bool,
+    pace: Pace,
     /// The cause and the time of the last failure, unless a success has followed it.
     failure: Option<(String, Instant)>,
     /// The end of the `Retry-After` of a page, by the address of its device. It applies to later pages too.
     retry_at: HashMap<String, Instant>,
+}
+
+/// How the last request to a service has ended.
+#[derive(Clone, Copy, Default)]
+enum Pace {
+    /// Within [`SILENCE_TIMEOUT`].
+    #[default]
+    Prompt,
+    /// Later, with success.
+    Slow,
+    /// Later, without success.
+    Silent,
 }
 
 #[derive(Default)]
@@ -180,8 +191,13 @@ impl Queues {
 
     pub fn finish(&mut self, mut job: Job, result: &Result<(), Failure>, now: Instant) {
         self.observe(job.service.clone(), &job.push.account, result, now);
-        if matches!(result, Err(Failure::Unavailable(..))) && now >= job.started_at + SILENCE_TIMEOUT {
-            self.services.entry(job.service.clone()).or_default().is_silent = true;
+        if now >= job.started_at + SILENCE_TIMEOUT {
+            let state = self.services.entry(job.service.clone()).or_default();
+            match result {
+                Ok(()) => state.pace = Pace::Slow,
+                Err(Failure::Unavailable(..)) => state.pace = Pace::Silent,
+                Err(_) => {}
+            }
         }
         if let Some(receipt) = job.receipt.take() {
             settle(receipt, &job.push.target, result);
@@ -215,7 +231,20 @@ impl Queues {
 
     /// Whether a job that has run for [`SILENCE_TIMEOUT`] should finish without its response.
     pub fn should_abandon(&self, job: &Job) -> bool {
-        job.push.notification.is_urgent && self.services.get(&job.service).is_some_and(|state| state.is_silent)
+        let page = &job.push.notification;
+        page.is_urgent
+            && match self.services.get(&job.service).map(|state| state.pace).unwrap_or_default() {
+                // If ntfy is only slow, the repeat has the same sequence id and does not ring again.
+                Pace::Prompt => job.service == Service::Ntfy && page.alert.is_some(),
+                Pace::Slow => false,
+                Pace::Silent => true,
+            }
+    }
+
+    /// Records the success of a request whose job was abandoned.
+    pub fn observe_late_success(&mut self, service: Service, account: &str, now: Instant) {
+        self.observe(service.clone(), account, &Ok(()), now);
+        self.services.entry(service).or_default().pace = Pace::Slow;
     }
 
     /// Forgets each `Retry-After` that has passed.
@@ -234,7 +263,7 @@ impl Queues {
             Ok(()) | Err(Failure::Gone) => None,
             Err(failure) => Some((failure.to_string(), now)),
         };
-        state.is_silent = false;
+        state.pace = Pace::Prompt;
         if !matches!(result, Err(Failure::Unavailable(..))) {
             state.unreachable.clear();
         } else if state.unreachable.len() < MIN_UNREACHABLE_ACCOUNTS {

@@ -59,6 +59,30 @@ async fn request_that_a_silent_service_has_lost_is_repeated_within_fifteen_secon
 }
 
 #[tokio::test]
+async fn first_request_that_ntfy_loses_is_repeated_within_fifteen_seconds() {
+    let ntfy = PushService::start().await;
+    ntfy.respond(Response::Never);
+    let push = PushSite::with_ntfy(&ntfy).await;
+    push.page("brake failed").await;
+    ntfy.next().await;
+    ntfy.respond(Response::Status(200));
+    assert!(ntfy.next_within(15 * SECOND).await.is_some());
+    push.await_count("ntfy", "sent", 1).await;
+}
+
+#[tokio::test]
+async fn slow_ntfy_gets_one_repeat_with_the_same_sequence_id() {
+    let ntfy = PushService::start().await;
+    ntfy.respond(Response::Late(15 * SECOND, 200));
+    let push = PushSite::with_ntfy(&ntfy).await;
+    push.page("brake failed").await;
+    let first = ntfy.next().await.payload;
+    assert_eq!(ntfy.next().await.payload["sequence_id"], first["sequence_id"].as_str().unwrap());
+    assert!(ntfy.next_within(15 * SECOND).await.is_none());
+    push.await_count("ntfy", "sent", 1).await;
+}
+
+#[tokio::test]
 async fn page_that_is_acknowledged_during_an_outage_is_not_sent_after_it() {
     let service = PushService::start().await;
     service.respond(Response::RetryAfter(4));
@@ -116,12 +140,7 @@ async fn burst_is_combined_and_each_alert_is_covered_within_ten_seconds() {
     let push = PushSite::with_browser(&service, "").await;
     let deadline = Instant::now() + 10 * SECOND;
     for n in 0..10 {
-        let labels = json!({"alertname": format!("Leak{n}"), "severity": "critical"});
-        let alert = json!({"status": "firing", "labels": labels, "fingerprint": n.to_string()});
-        let body = json!({"version": "4", "status": "firing", "groupKey": n.to_string(), "alerts": [alert]});
-        let headers = [("Content-Type", "application/json")];
-        let request = format!("POST /hooks/bridge/alerts/{TOKEN}");
-        assert_eq!(http(push.site.addr, &request, &headers, &body.to_string()).await.status, 200);
+        push.alert(&format!("Leak{n}"), "firing").await;
     }
     let mut counts = Vec::new();
     while counts.iter().sum::<u64>() < 10 {

@@ -14,6 +14,7 @@ use crate::common::TIMEOUT;
 use crate::web::push_services::{BRIDGE, PushSite};
 
 const REFUSED_PAGE_DELAY: Duration = Duration::from_secs(30);
+const FIRST_REMINDER_DELAY: Duration = Duration::from_mins(1);
 const TEXT: &str = "Bremse ausgefallen: Öl \"leer\" 🚢";
 
 #[tokio::test]
@@ -49,6 +50,34 @@ async fn ntfy_with_the_settings_of_the_manual_serves_an_office_and_gets_a_page_o
     let room = BRIDGE.replace('@', "%40");
     assert_eq!(message["click"], format!("http://localhost:{}/chat#room={room}&message={id}", push.site.addr.port()));
     assert!(!message.to_string().contains("Bremse"), "{message}");
+
+    push.alert("DiskFull", "firing").await;
+    let page = timeout(TIMEOUT, phone.next_page()).await.unwrap().unwrap();
+    assert!(!format!("{page:?}").contains("DiskFull"), "{page:?}");
+    push.alert("DiskFull", "resolved").await;
+    assert_eq!(timeout(TIMEOUT, phone.next_clear()).await.unwrap().unwrap(), page.sequence);
+}
+
+#[tokio::test]
+async fn page_names_its_alert_has_a_button_and_is_cleared_with_its_reminder_at_the_end() {
+    let ntfy = Ntfy::start().await.unwrap();
+    let push = PushSite::start(&format!("ntfy: {{url: '{}', includeText: true}}", ntfy.url()), "").await;
+    let mut phone = ntfy.subscribe(&push.create_topic().await).await.unwrap();
+    push.post("/account", "ntfy=test").await;
+    assert_eq!(timeout(TIMEOUT, phone.next_page()).await.unwrap().unwrap().title, "Test page");
+
+    push.alert("DiskFull", "firing").await;
+    let first = timeout(TIMEOUT, phone.next_page()).await.unwrap().unwrap();
+    assert_eq!(first.title, "DiskFull · Urgent: bridge");
+    let reminder = timeout(FIRST_REMINDER_DELAY + TIMEOUT, phone.next_page()).await.unwrap().unwrap();
+    assert!(reminder.is_reminder() && reminder.sequence != first.sequence, "{reminder:?}");
+    assert_eq!(push.request_button("POST", &reminder.button.unwrap()).await.status, 204);
+    assert!(push.listed("DiskFull").await.contains("acknowledged"));
+
+    push.alert("DiskFull", "resolved").await;
+    for sequence in [reminder.sequence, first.sequence] {
+        assert_eq!(timeout(TIMEOUT, phone.next_clear()).await.unwrap().unwrap(), sequence);
+    }
 }
 
 #[tokio::test]
