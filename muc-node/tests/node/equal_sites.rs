@@ -3,6 +3,7 @@
 mod bans;
 pub mod company;
 mod deleted_account;
+mod heartbeats;
 mod outages;
 mod pages;
 mod rollout;

@@ -4,6 +4,7 @@ mod alerts;
 mod duplex;
 pub mod files;
 mod gaps;
+mod heartbeats;
 mod link;
 mod link_timers;
 mod overtaking;
