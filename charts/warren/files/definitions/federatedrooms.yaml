@@ -31,6 +31,17 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Federated")].reason
       name: Federation
       type: string
+    - jsonPath: .status.conditions[?(@.type=="Paging")].reason
+      name: Paging
+      type: string
+    - jsonPath: .status.onCall
+      name: On-Call
+      priority: 1
+      type: string
+    - jsonPath: .status.pageable
+      name: Pageable
+      priority: 1
+      type: integer
     - jsonPath: .spec.serviceRef.name
       name: Service
       priority: 1
@@ -115,6 +126,52 @@ spec:
                     - Authoritative
                     type: string
                 type: object
+              api:
+                description: |-
+                  The room's HTTP API, whose token reads the alerts and all messages, and sets who is on call. It requires
+                  spec.clients in the MucService. Default: off.
+                nullable: true
+                properties:
+                  generateSecret:
+                    description: |-
+                      Whether the operator generates the token, as for a webhook. It writes the keys token and url to the Secret
+                      RESOURCE-api. Default false.
+                    nullable: true
+                    type: boolean
+                  tokenSecretRef:
+                    description: >-
+                      The Secret key that holds the token, as for a webhook. Set either this field or
+                      generateSecret.
+                    nullable: true
+                    properties:
+                      key:
+                        description: >-
+                          The key in the Secret's `data` or `stringData`. A password or token must not
+                          end with a line break.
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        description: The name of the Secret, in the same namespace.
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: "the API needs exactly one source of its token: write either tokenSecretRef or generateSecret: true"
+                  optionalOldSelf: true
+                  rule: >-
+                    oldSelf.hasValue() || (has(self.tokenSecretRef) !=
+                    self.?generateSecret.orValue(false))
+                - message: "the API needs exactly one source of its token: write either tokenSecretRef or generateSecret: true"
+                  rule: >-
+                    (has(self.tokenSecretRef) != self.?generateSecret.orValue(false)) ||
+                    !(has(oldSelf.tokenSecretRef) != oldSelf.?generateSecret.orValue(false))
               archive:
                 description: >-
                   The room's archive and retention settings. Each omitted field is inherited from
@@ -181,6 +238,12 @@ spec:
                 description: The room's access, moderation and history settings.
                 nullable: true
                 properties:
+                  allowInvites:
+                    description: |-
+                      Whether members may invite others, who become members. If unset, the owners choose in their clients, and only
+                      admins may until they do.
+                    nullable: true
+                    type: boolean
                   anonymity:
                     description: "Who can see the occupants' real JIDs. SemiAnonymous (default): only moderators. NonAnonymous: all occupants."
                     enum:
@@ -328,7 +391,7 @@ spec:
                 default: Retain
                 description: |-
                   What happens to the room when this object is deleted. Retain (default): the room keeps its history and stays
-                  open to users, but loses its peers, groups and webhooks. Destroy: the occupants are removed and all of the
+                  open to users, but loses its peers, groups and tokens. Destroy: the occupants are removed and all of the
                   room's data is deleted.
                 enum:
                 - Retain
@@ -642,6 +705,33 @@ spec:
                         spec.clients.publicUrl in the MucService. Default false.
                       nullable: true
                       type: boolean
+                    heartbeat:
+                      description: |-
+                        An alert that the sender repeats to show that it is alive. It posts no message. When it stops, or this site
+                        does, the equal sites open an alert. Write {} for the defaults. Default: none.
+                      nullable: true
+                      properties:
+                        alert:
+                          description: The alert's name. 1 to 256 characters. Default Watchdog.
+                          maxLength: 256
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        timeout:
+                          description: >-
+                            The time without the alert after which it is missing. Allow for two
+                            repetitions. 1s to 24h. Default 2m.
+                          maxLength: 32
+                          maximum: 0.0
+                          minimum: 0.0
+                          nullable: true
+                          pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: "out of bounds: write a duration from 1s to 1d"
+                            optionalOldSelf: true
+                            rule: "oldSelf.hasValue() && oldSelf.value() == self || [type(self) == int ? 0 : 24 * int(duration(self.replace('d', 'h'))) - 23 * int(duration(self.replace('d', 'ns')))].all(n, n > 999000000 && n <= 86400000000000)"
+                      type: object
                     name:
                       description: >-
                         The last part of the webhook's URL, /hooks/ROOM/NAME. 1 to 63 lower-case
@@ -750,7 +840,7 @@ spec:
               conditions:
                 default: []
                 description: |-
-                  The conditions Accepted, Programmed, Hosted, Federated and Ready. Reconciling, Stalled and Paused are
+                  The conditions Accepted, Programmed, Hosted, Federated, Paging and Ready. Reconciling, Stalled and Paused are
                   present only while they are true.
                 items:
                   description: >-
@@ -814,6 +904,19 @@ spec:
                 type: string
               observedGeneration:
                 description: The generation of the spec that this status reflects.
+                format: int64
+                minimum: 0.0
+                nullable: true
+                type: integer
+              onCall:
+                description: The name of the person on call.
+                maxLength: 1024
+                nullable: true
+                type: string
+              pageable:
+                description: >-
+                  The number of people whom the room can page, on all of its sites. Present only
+                  if a webhook can page.
                 format: int64
                 minimum: 0.0
                 nullable: true
@@ -908,6 +1011,17 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Federated")].reason
       name: Federation
       type: string
+    - jsonPath: .status.conditions[?(@.type=="Paging")].reason
+      name: Paging
+      type: string
+    - jsonPath: .status.onCall
+      name: On-Call
+      priority: 1
+      type: string
+    - jsonPath: .status.pageable
+      name: Pageable
+      priority: 1
+      type: integer
     - jsonPath: .spec.serviceRef.name
       name: Service
       priority: 1
@@ -976,6 +1090,39 @@ spec:
                     - Authoritative
                     type: string
                 type: object
+              api:
+                nullable: true
+                properties:
+                  generateSecret:
+                    nullable: true
+                    type: boolean
+                  tokenSecretRef:
+                    nullable: true
+                    properties:
+                      key:
+                        maxLength: 253
+                        minLength: 1
+                        type: string
+                      name:
+                        maxLength: 253
+                        minLength: 1
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        type: string
+                    required:
+                    - key
+                    - name
+                    type: object
+                type: object
+                x-kubernetes-validations:
+                - message: "the API needs exactly one source of its token: write either tokenSecretRef or generateSecret: true"
+                  optionalOldSelf: true
+                  rule: >-
+                    oldSelf.hasValue() || (has(self.tokenSecretRef) !=
+                    self.?generateSecret.orValue(false))
+                - message: "the API needs exactly one source of its token: write either tokenSecretRef or generateSecret: true"
+                  rule: >-
+                    (has(self.tokenSecretRef) != self.?generateSecret.orValue(false)) ||
+                    !(has(oldSelf.tokenSecretRef) != oldSelf.?generateSecret.orValue(false))
               archive:
                 nullable: true
                 properties:
@@ -1019,6 +1166,9 @@ spec:
               config:
                 nullable: true
                 properties:
+                  allowInvites:
+                    nullable: true
+                    type: boolean
                   anonymity:
                     enum:
                     - SemiAnonymous
@@ -1352,6 +1502,26 @@ spec:
                     generateSecret:
                       nullable: true
                       type: boolean
+                    heartbeat:
+                      nullable: true
+                      properties:
+                        alert:
+                          maxLength: 256
+                          minLength: 1
+                          nullable: true
+                          type: string
+                        timeout:
+                          maxLength: 32
+                          maximum: 0.0
+                          minimum: 0.0
+                          nullable: true
+                          pattern: ^(0|(([0-9]+(\.[0-9]*)?|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h|d))+)$
+                          x-kubernetes-int-or-string: true
+                          x-kubernetes-validations:
+                          - message: "out of bounds: write a duration from 1s to 1d"
+                            optionalOldSelf: true
+                            rule: "oldSelf.hasValue() && oldSelf.value() == self || [type(self) == int ? 0 : 24 * int(duration(self.replace('d', 'h'))) - 23 * int(duration(self.replace('d', 'ns')))].all(n, n > 999000000 && n <= 86400000000000)"
+                      type: object
                     name:
                       maxLength: 63
                       minLength: 1
@@ -1478,6 +1648,15 @@ spec:
                 nullable: true
                 type: string
               observedGeneration:
+                format: int64
+                minimum: 0.0
+                nullable: true
+                type: integer
+              onCall:
+                maxLength: 1024
+                nullable: true
+                type: string
+              pageable:
                 format: int64
                 minimum: 0.0
                 nullable: true

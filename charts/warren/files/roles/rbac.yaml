@@ -64,7 +64,7 @@ rules:
   verbs: [list, watch]
 - apiGroups: [""]
   resources: [secrets]
-  verbs: [create, patch]                 # certificates for services without spec.tls, and generated webhook Secrets
+  verbs: [create, patch]                 # certificates for services without spec.tls, and generated tokens
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
