@@ -14,6 +14,7 @@ use warren_store::{Reader, StoreError};
 pub use self::export::Export;
 pub(crate) use self::export::files::FileRecord;
 pub use self::log::RoomLog;
+pub(crate) use self::log::first_position;
 pub use self::rooms::Catalog;
 pub(crate) use self::rooms::is_copy;
 use crate::store::{StoreUrl, queries};

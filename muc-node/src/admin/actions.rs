@@ -26,12 +26,16 @@ pub(crate) use self::reload::reload;
 pub(crate) use self::rooms::{acknowledge, alerts, audit, fetch_file, may_read, post};
 use super::api::{Context, Sink};
 
-/// Handles `Occupants`, `Delivery`, `Bans`, `Kick`, `Ban`, `Unban`, `Destroy`, `Announce`, `Erase`, `Recover` and
-/// `EndRecovery`.
+/// Handles `Occupants`, `OnCall`, `HandOver`, `Delivery`, `Bans`, `Kick`, `Ban`, `Unban`, `Destroy`, `Announce`,
+/// `Erase`, `Recover` and `EndRecovery`.
 pub(crate) async fn handle(context: &Arc<Context>, request: Request, out: &Sink) -> Result<(), Error> {
     let given = |reason: Option<String>| reason.filter(|reason| !reason.is_empty());
     let outcome = match request {
         Request::Occupants { room } => return rooms::list_occupants(context, &room, out).await,
+        Request::OnCall { room } => return rooms::show_on_call(context, &room, calls::on_call(), out).await,
+        Request::HandOver { room, user } => {
+            return rooms::show_on_call(context, &room, calls::hand_over(user), out).await;
+        }
         Request::Delivery { room, id } => return rooms::show_delivery(context, &room, id, out).await,
         Request::Recover { trust, release, former_hub } => recover::start(context, trust, release, former_hub).await,
         Request::EndRecovery => recover::end(context).await,

@@ -23,6 +23,7 @@ mod sink;
 pub mod socket;
 mod status;
 mod task;
+mod timeline;
 
 use std::path::Path;
 use std::sync::Arc;

@@ -91,7 +91,7 @@ impl Listing for RoomLog {
     }
 }
 
-fn first_position(store: &mut dyn Reader, room: RoomId, since: UnixMs) -> Result<Seq, Error> {
+pub(crate) fn first_position(store: &mut dyn Reader, room: RoomId, since: UnixMs) -> Result<Seq, Error> {
     Ok(match store.read(&Query::Find { room, refs: vec![ArchiveRef::Since(since)] }).map_err(store_error)? {
         QueryResult::Positions(positions) => positions.into_iter().flatten().next().unwrap_or_default(),
         _ => Seq(0),

@@ -74,6 +74,8 @@ pub(crate) async fn complete(service: &dyn Service, mut request: Request) -> Res
             return Ok(Request::Export { jid: complete_room_or_user(service, jid).await? });
         }
         Request::Occupants { room }
+        | Request::OnCall { room }
+        | Request::HandOver { room, .. }
         | Request::Delivery { room, .. }
         | Request::Log { room, .. }
         | Request::Search { room, .. }

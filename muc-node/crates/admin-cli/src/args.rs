@@ -29,6 +29,8 @@ pub enum Command {
     /// An alert is paging, acknowledged, or quiet if it is a warning that nobody has acknowledged. An urgent message is
     /// listed while it pages.
     Alerts(AlertsArgs),
+    /// Show or change who is on call in a room
+    OnCall(OnCallArgs),
     /// Print the log of a room
     Log(LogArgs),
     /// Show on which sites a message is stored
@@ -147,6 +149,22 @@ pub struct AlertsArgs {
     /// Name or address of the room, such as incidents or incidents@rooms.example.org [default: all rooms]
     #[arg(value_name = "ROOM", value_parser = parse_room_jid)]
     pub room: Option<BareJid>,
+    #[command(flatten)]
+    pub output: Output,
+}
+
+/// The arguments of `on-call`.
+#[derive(Clone, Debug, Args)]
+pub struct OnCallArgs {
+    /// Name or address of the room, such as incidents or incidents@rooms.example.org
+    #[arg(value_name = "ROOM", value_parser = parse_room_jid)]
+    pub room: BareJid,
+    /// Name or address of the member to put on call [default: change nothing]
+    #[arg(value_name = "USER")]
+    pub user: Option<String>,
+    /// Put nobody on call
+    #[arg(long, conflicts_with = "user")]
+    pub nobody: bool,
     #[command(flatten)]
     pub output: Output,
 }

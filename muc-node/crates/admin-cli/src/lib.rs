@@ -17,6 +17,7 @@ mod fleet;
 mod generate;
 mod list;
 mod log;
+mod on_call;
 pub mod peer;
 mod recovery;
 mod status;
@@ -73,6 +74,7 @@ async fn dispatch(command: &Command, shared: Arc<dyn Service>, console: &mut Con
         Command::Rooms(output) => list::rooms(*output, service, console).await,
         Command::Occupants(args) => list::occupants(args, service, console).await,
         Command::Alerts(args) => alerts::run(args, service, console).await,
+        Command::OnCall(args) => on_call::run(args, service, console).await,
         Command::Delivery(args) => list::delivery(args, service, console).await,
         Command::Bans(args) => list::bans(args, service, console).await,
         Command::Log(args) => log::run(args, service, console).await,

@@ -104,6 +104,13 @@ impl fmt::Display for Entry {
         if let Some(body) = &self.body {
             write!(f, ": {}", SingleLine(body))?;
         }
+        if let (None, Some(mark)) = (&self.body, self.marks.first()) {
+            f.write_str(match mark.kind.as_str() {
+                "acknowledged" => " has acknowledged an alert",
+                "withdrawn" => " has withdrawn an acknowledgement",
+                _ => " has closed an alert",
+            })?;
+        }
         f.write_str(" ")?;
         for (name, value) in [("role", &self.role), ("affiliation", &self.affiliation), ("cause", &self.cause)] {
             if let Some(value) = value {
@@ -180,7 +187,11 @@ mod tests {
             (json!({"moderated": "m6", "reason": "Rude"}), "Alice  takes-down=m6 reason=\"Rude\""),
             (json!({"retracted": true, "field_of_a_later_release": 1}), "Alice  retracted"),
             (json!({"firing": 3, "resolved": 1}), "Alice  firing=3 resolved=1"),
-            (json!({"marks": [{"kind": "closed", "scope": "a1"}]}), "Alice  closed=a1"),
+            (json!({"marks": [{"kind": "closed", "scope": "a1"}]}), "Alice has closed an alert  closed=a1"),
+            (
+                json!({"marks": [{"kind": "acknowledged", "scope": "a1"}]}),
+                "Alice has acknowledged an alert  acknowledged=a1",
+            ),
             (json!({"new_nick": "Al", "role": "visitor"}), "Alice is now Al  role=visitor"),
         ] {
             assert_eq!(

@@ -26,8 +26,8 @@ pub use self::link::{LinkBearer, LinkUsage};
 pub use self::pairing::{Authentication, CheckResult, CheckStep, DeclaredPeer, Site, StandbyPart};
 pub use self::recovery::{Recovery, RecoverySource, RecoveryState, SourceState};
 pub use self::reply::{
-    Alert, Ban, Delivery, Domains, Erased, Occupant, Outcome, Progress, Reply, Room, RoomOrigin, SiteDelivery,
-    SiteErasure,
+    Alert, Ban, Delivery, Domains, Erased, Event, Occupant, OnCall, Outcome, Progress, Reply, Room, RoomOrigin,
+    SiteDelivery, SiteErasure, Timeline,
 };
 pub use self::request::{Access, Request};
 pub use self::status::{

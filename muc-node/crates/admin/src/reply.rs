@@ -29,6 +29,10 @@ pub enum Reply {
     Occupant(Occupant),
     /// One open alert.
     Alert(Box<Alert>),
+    /// Who is on call.
+    OnCall(OnCall),
+    /// One page of a timeline.
+    Timeline(Timeline),
     /// The delivery status of a message.
     Delivery(Delivery),
     /// One ban.
@@ -141,6 +145,43 @@ pub struct Alert {
     pub acknowledged_by: Vec<String>,
     /// The stanza id of the message that has announced it.
     pub message: Option<String>,
+}
+
+/// The person on call. Every field is `None` for nobody.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OnCall {
+    /// The user name, which is the same on all equal sites.
+    pub user: Option<String>,
+    /// The name that the room shows.
+    pub name: Option<String>,
+    /// The account on the site of the hand-over.
+    pub address: Option<BareJid>,
+}
+
+/// One page of what has happened in a room.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Timeline {
+    /// The oldest first.
+    pub events: Vec<Event>,
+    /// The cursor of the next page, if there is one.
+    pub next: Option<String>,
+}
+
+/// One line of a [`Timeline`].
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Event {
+    /// When it has happened.
+    pub time: Timestamp,
+    /// One of the names in `docs/reference/http.md`.
+    pub kind: String,
+    /// The nickname of the person or the webhook.
+    pub author: Option<String>,
+    /// What the author has written, or a sentence.
+    pub text: String,
+    /// The ids of the alerts that it concerns.
+    pub alerts: Vec<String>,
+    /// The names of the people who were paged or put on call.
+    pub people: Vec<String>,
 }
 
 /// The sites on which a message is stored.

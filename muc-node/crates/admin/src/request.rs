@@ -72,6 +72,29 @@ pub enum Request {
         /// The room, or `None` for all rooms.
         room: Option<BareJid>,
     },
+    /// Shows who is on call. Yields one `OnCall`.
+    OnCall {
+        /// The room's address.
+        room: BareJid,
+    },
+    /// Puts a person on call. Yields one `OnCall`.
+    HandOver {
+        /// The room's address.
+        room: BareJid,
+        /// A user name or an address, or `None` for nobody.
+        user: Option<String>,
+    },
+    /// Reads one page of what has happened in a room. Yields one `Timeline`.
+    Timeline {
+        /// The room's address.
+        room: BareJid,
+        /// The start of the period.
+        from: Timestamp,
+        /// The exclusive end of the period.
+        to: Option<Timestamp>,
+        /// The `next` of the previous page.
+        cursor: Option<String>,
+    },
     /// Shows on which sites a message is stored. Yields one `Delivery`.
     Delivery {
         /// The room's address.
@@ -208,6 +231,8 @@ impl Request {
             Self::Rooms => "rooms",
             Self::Occupants { .. } => "occupants",
             Self::Alerts { .. } => "alerts",
+            Self::OnCall { .. } | Self::HandOver { .. } => "on-call",
+            Self::Timeline { .. } => "timeline",
             Self::Delivery { .. } => "delivery",
             Self::Log { .. } | Self::Search { .. } => "log",
             Self::Export { .. } => "export",
@@ -233,6 +258,8 @@ impl Request {
             }
             Self::Occupants { .. }
             | Self::Alerts { .. }
+            | Self::OnCall { .. }
+            | Self::Timeline { .. }
             | Self::Delivery { .. }
             | Self::Log { .. }
             | Self::Search { .. }
@@ -245,6 +272,7 @@ impl Request {
             | Self::Unban { .. }
             | Self::Destroy { .. }
             | Self::Announce { .. }
+            | Self::HandOver { .. }
             | Self::Erase { .. }
             | Self::RotateKey
             | Self::RevokePeer { .. }

@@ -21,7 +21,8 @@ pub(crate) const GAP: char = '\u{fffc}';
 /// Starts an action (XEP-0245), and is not styled.
 const ACTION: &str = "/me ";
 
-fn whole(content: &Content) -> Option<String> {
+/// The body of a message or a correction.
+pub(crate) fn whole(content: &Content) -> Option<String> {
     if content.has("reactions", ns::REACTIONS) || retract::target(content).is_some() {
         return None;
     }

@@ -41,6 +41,7 @@ mod state;
 pub mod store_tools;
 pub mod tombstone;
 
+pub use feature::alert::timeline;
 pub use feature::create::{authorize_creation, may_create_rooms, user_created_config};
 pub use feature::service_settings::undeclared_retention;
 pub use feature::{

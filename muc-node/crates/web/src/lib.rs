@@ -22,6 +22,7 @@ mod push;
 mod qr;
 mod request;
 mod response;
+mod room_api;
 mod router;
 mod session;
 mod setup;
@@ -160,6 +161,7 @@ struct Services {
     token_key: Option<TokenKey>,
     webhooks: webhook::Limits,
     files: files::Limits,
+    room_api: room_api::Limits,
 }
 
 /// The running listeners. Dropping it closes them, together with their WebSocket connections.
@@ -187,6 +189,7 @@ impl Web {
             token_key,
             webhooks,
             files,
+            room_api: room_api::Limits::default(),
         });
         let cannot_start = "cannot start the HTTP listener's threads";
         let mut runtime = runtime::Builder::new_multi_thread();

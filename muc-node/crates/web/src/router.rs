@@ -14,8 +14,8 @@ use crate::origin::{self, PublicUrl};
 use crate::response::{self, Refusal};
 use crate::site::CurrentSite;
 use crate::{
-    account, account_link, acknowledge, admin, assets, chat, files, headers, login, ntfy_page, oidc, session, setup,
-    subscriptions, webhook, websocket,
+    account, account_link, acknowledge, admin, assets, chat, files, headers, login, ntfy_page, oidc, room_api, session,
+    setup, subscriptions, webhook, websocket,
 };
 
 /// Each request must have the extensions [`CurrentSite`], [`Peer`] and [`Scheme`]. A layer applies to the routes
@@ -49,6 +49,7 @@ pub(super) fn new() -> Router {
         .layer(from_fn(check_host_and_origin))
         // A token authenticates a webhook, and its sender may use an internal name. Any `Host` is therefore accepted.
         .nest("/hooks", webhook::routes())
+        .nest("/api", room_api::routes())
         .merge(files::signed_routes())
         .route(acknowledge::ROUTE, any(acknowledge::press))
         .route(websocket::PATH, any(websocket::upgrade))

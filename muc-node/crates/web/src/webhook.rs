@@ -37,9 +37,13 @@ const POST_TIMEOUT: Duration = Duration::from_secs(27);
 
 /// The URL that includes a webhook's token. `base` is the site's public URL.
 pub fn url(base: &str, room: &BareJid, name: &str, token: &str) -> String {
+    format!("{base}/hooks/{}/{name}/{token}", room_segment(room))
+}
+
+/// The room's name as a part of a path.
+pub(crate) fn room_segment(room: &BareJid) -> String {
     const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_');
-    let room = utf8_percent_encode(room.node().map_or("", |name| name.as_str()), RESERVED);
-    format!("{base}/hooks/{room}/{name}/{token}")
+    utf8_percent_encode(room.node().map_or("", |name| name.as_str()), RESERVED).to_string()
 }
 
 /// The routes below `/hooks`.
@@ -111,13 +115,13 @@ fn is_from_alertmanager(request: &HeaderMap) -> bool {
     request.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Alertmanager/"))
 }
 
-fn refuse(refusal: &Refusal) -> Response {
+pub(crate) fn refuse(refusal: &Refusal) -> Response {
     let challenge = (refusal.status == StatusCode::UNAUTHORIZED).then_some([(WWW_AUTHENTICATE, "Bearer")]);
     refusal.finish((challenge, json_line(&json!({ "ok": false, "error": refusal.message }))).into_response())
 }
 
 /// The line break keeps a shell's prompt off the output of curl.
-fn json_line(value: &Value) -> Response {
+pub(crate) fn json_line(value: &Value) -> Response {
     ([(CONTENT_TYPE, "application/json")], format!("{value}\n")).into_response()
 }
 

@@ -7,7 +7,7 @@ use jid::BareJid;
 use warren_model::files::FileId;
 use warren_model::{Ban, RecoveryRequest, RoomId};
 use warren_node::admin::{Command, EraseStep, Impact, OccupantSummary, Post, PostOutcome, Response, RoomCommand};
-use warren_room::command::{DeliveryReport, Listing};
+use warren_room::command::{DeliveryReport, Listing, OnCallSummary};
 use warren_room::erasure::Report;
 
 /// A command of type `C` whose reply has the type `R`.
@@ -42,6 +42,15 @@ pub(super) fn occupants() -> RoomCall<Vec<OccupantSummary>> {
 pub(super) fn alerts(offset: usize) -> RoomCall<Listing> {
     let decode = |response| if let Response::Alerts(listing) = response { Some(listing) } else { None };
     Call { command: RoomCommand::Alerts { offset }, decode }
+}
+
+pub(super) fn on_call() -> RoomCall<Option<OnCallSummary>> {
+    let decode = |response| if let Response::OnCall(person) = response { Some(person) } else { None };
+    Call { command: RoomCommand::OnCall, decode }
+}
+
+pub(super) fn hand_over(user: Option<String>) -> RoomCall<Option<OnCallSummary>> {
+    Call { command: RoomCommand::HandOver(user), ..on_call() }
 }
 
 pub(super) fn acknowledge(user: &BareJid, scope: String) -> RoomCall<Impact> {

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_admin::{Delivery, Error, ErrorKind, Occupant, Outcome, Reply, SiteDelivery};
+use warren_admin::{Delivery, Error, ErrorKind, Occupant, OnCall, Outcome, Reply, SiteDelivery};
 use warren_model::Ban;
 use warren_model::files::FileId;
 use warren_node::admin::{OccupantSummary, Post, PostOutcome};
-use warren_room::command::Listing;
+use warren_room::command::{Listing, OnCallSummary};
 
 use super::execute::in_room;
 use super::{calls, counted, outcome};
@@ -24,6 +24,21 @@ pub(super) async fn list_occupants(context: &Arc<Context>, room: &BareJid, out: 
         let (role, affiliation) = (role.as_str().to_owned(), affiliation.as_str().to_owned());
         out.send(Reply::Occupant(Occupant { nick, sessions, role, affiliation, via })).await;
     }
+    Ok(())
+}
+
+pub(super) async fn show_on_call(
+    context: &Arc<Context>,
+    room: &BareJid,
+    call: calls::RoomCall<Option<OnCallSummary>>,
+    out: &Sink,
+) -> Result<(), Error> {
+    let on_call = in_room(context, room, call).await?.map(|OnCallSummary { user, name }| OnCall {
+        user: user.node().map(ToString::to_string),
+        name: Some(name),
+        address: Some(user),
+    });
+    out.send(Reply::OnCall(on_call.unwrap_or_default())).await;
     Ok(())
 }
 

@@ -198,7 +198,7 @@ fn describe(accounts: &Accounts, (account, refusal): (accounts::Account, Option<
 fn terms(caller: &Caller, lifetime_seconds: u64) -> LinkTerms<'_> {
     let creator = match caller {
         Caller::Web { account } => Some(account),
-        Caller::Local { .. } | Caller::Remote { .. } => None,
+        Caller::Local { .. } | Caller::Remote { .. } | Caller::Team { .. } => None,
     };
     LinkTerms { lifetime: Duration::from_secs(lifetime_seconds), creator }
 }

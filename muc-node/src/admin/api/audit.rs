@@ -52,6 +52,7 @@ impl Audit {
             Caller::Local { uid, pid } => (user_name(*uid), "socket", *pid),
             Caller::Remote { name } => (name.as_deref().unwrap_or("(unnamed)").to_owned(), "control", None),
             Caller::Web { account } => (account.to_string(), "web", None),
+            Caller::Team { room } => (room.to_string(), "token", None),
         };
         let Arguments { room, user, jid, text, dry_run, account, groups, id } = Arguments::of(&self.request);
         tracing::info!(
@@ -130,12 +131,15 @@ impl<'a> Arguments<'a> {
             | Request::RecordBackup
             | Request::Reload => none,
             Request::Occupants { room }
+            | Request::OnCall { room }
+            | Request::Timeline { room, .. }
             | Request::Delivery { room, .. }
             | Request::Log { room, .. }
             | Request::Search { room, .. } => Self { room: Some(room), ..none },
             Request::RevokePeer { domain: text } | Request::RecordIdentity { key: text } => {
                 Self { text: Some(text), ..none }
             }
+            Request::HandOver { room, user } => Self { room: Some(room), account: user.as_deref(), ..none },
             Request::Export { jid } => Self { jid: Some(jid), ..none },
             Request::Alerts { room } | Request::Bans { room } => Self { room: room.as_ref(), ..none },
             Request::Kick { room, user, reason } | Request::Ban { room, user, reason } => {

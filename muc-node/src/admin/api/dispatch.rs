@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use tokio::sync::{Semaphore, SemaphorePermit};
 use warren_admin::grpc::{Caller, Handler};
 use warren_admin::{Access, Error, ErrorKind, Replies, Reply, Request};
@@ -9,6 +10,7 @@ use warren_admin::{Access, Error, ErrorKind, Replies, Reply, Request};
 use super::audit::Audit;
 use super::backup::Backups;
 use super::reads::{self, RoomListings};
+use super::timeline::Timelines;
 use super::{Context, Sink, accounts, alerts, confirm_clock, pairing, peer_check, status};
 use crate::admin::actions;
 
@@ -25,6 +27,7 @@ struct Handlers {
     personal_reads: Semaphore,
     changes: Semaphore,
     room_listings: RoomListings,
+    timelines: Timelines,
     backups: Backups,
 }
 
@@ -36,6 +39,7 @@ impl Dispatcher {
             personal_reads: Semaphore::new(MAX_CALLS),
             changes: Semaphore::new(MAX_CALLS),
             room_listings: RoomListings::new(),
+            timelines: Timelines::new(),
             backups: Backups::default(),
         }))
     }
@@ -96,11 +100,16 @@ impl Handlers {
                 reads::log(context, room, after, since, Some(text), follow, out).await
             }
             Request::Alerts { room } => alerts::list(context, room, out).await,
+            Request::Timeline { room, from, to, cursor } => {
+                self.timelines.read(context, room, (from, to.unwrap_or(Timestamp::MAX)), cursor.as_deref(), out).await
+            }
             Request::Export { jid } => reads::export(context, jid, out).await,
             Request::Backup => self.backups.run(context, out).await,
             Request::RecordBackup => super::backup::record(context).await,
             Request::Accounts(request) => accounts::handle(context, caller, request, out).await,
             Request::Occupants { .. }
+            | Request::OnCall { .. }
+            | Request::HandOver { .. }
             | Request::Delivery { .. }
             | Request::Bans { .. }
             | Request::Kick { .. }

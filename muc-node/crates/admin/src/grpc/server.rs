@@ -39,6 +39,11 @@ pub enum Caller {
         /// The administrator's address.
         account: jid::BareJid,
     },
+    /// The holder of a room's API token. The web listener has checked the token, and makes calls only for that room.
+    Team {
+        /// The room's address.
+        room: jid::BareJid,
+    },
 }
 
 /// Executes the calls that a server receives.

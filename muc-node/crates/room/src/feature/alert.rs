@@ -12,6 +12,7 @@ pub(crate) mod overtaking;
 mod records;
 mod scrub;
 mod stamps;
+pub mod timeline;
 mod wire;
 
 use std::collections::BTreeSet;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use jid::{BareJid, Jid};
-use warren_alerts::{Batch, Details, End, Entry, Firing, Id, Kind, Mark, MarkKind, Report, Scope};
+use warren_alerts::{Batch, Details, End, Entry, Firing, Id, Kind, Mark, MarkKind, Person, Report, Scope};
 use warren_model::UnixMs;
 use warren_model::people::Lookup;
 use warren_xmpp::form::is_true;
@@ -209,7 +209,20 @@ pub(super) fn parse_alerts(
     if !has_webhook_address(address) {
         return Vec::new();
     }
-    let author = person(view.info, &address.to_bare());
+    // Equal sites end each other's alerts about a silent site.
+    let may_end_others = view.info.config().has_equal_sites();
+    let look_up = |names: &[String]| names::look_up(view, address, peer, names);
+    read_alerts(&person(view.info, &address.to_bare()), nick, content, may_end_others, &look_up)
+}
+
+/// The part of [`parse_alerts`] that needs no room.
+pub(super) fn read_alerts(
+    author: &Person,
+    nick: &str,
+    content: &Content,
+    may_end_others: bool,
+    look_up: &dyn Fn(&[String]) -> Vec<Person>,
+) -> Vec<Entry> {
     let message = content.find("firing", NS).and_then(|firing| attr(&firing, "in"));
     let cut = |text: &str, max_chars| text.chars().take(max_chars).collect();
     let firing = |alert: ChildRef<'_>| {
@@ -222,7 +235,7 @@ pub(super) fn parse_alerts(
             start: UnixMs(attr(&alert, "start")?),
             name: cut(&alert.attr("name").unwrap_or_default(), Report::MAX_NAME_CHARS),
             summary: cut(&alert.text(), Report::MAX_SUMMARY_CHARS),
-            named: names::look_up(view, address, peer, &names),
+            named: look_up(&names),
         };
         let (id, key) = (attr(&alert, "id")?, attr(&alert, "key")?);
         Some(Entry::Fired(Firing {
@@ -236,8 +249,6 @@ pub(super) fn parse_alerts(
         }))
     };
     let own = author.source();
-    // Equal sites end each other's alerts about a silent site.
-    let may_end_others = view.info.config().has_equal_sites();
     let end = |alert: ChildRef<'_>| {
         let source = if may_end_others { attr(&alert, "source").unwrap_or(own) } else { own };
         let (version, at) = (UnixMs(attr(&alert, "v")?), UnixMs(attr(&alert, "end")?));
