@@ -1,5 +1,6 @@
 //! Generates the API reference, `docs/reference/api.md`, from the schemas.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use k8s_openapi::apiextensions_apiserver::pkg::apis::apiextensions::v1::{JSONSchemaProps, JSONSchemaPropsOrArray};
@@ -12,16 +13,20 @@ with `kubectl apply` and `muc-node serve --manifests`, and unknown fields are er
 `warren.chat/v1alpha1` has the same fields and [stays valid](../upgrading.md#api-versions).
 
 A *Secret key* is an object with two required fields: the `name` of a Secret in the same namespace, and a `key` in its `data` or
-`stringData`. A password or token must not end with a line break.
+`stringData`. A password or token must not end with a line break. A boolean is false by default, unless its row says otherwise.
 
 See also the [concepts](../concepts.md), the [example manifests](../../examples), the [status conditions](operator.md#status-conditions)
 and the [API design](../internals/design/0002-api.md).
 ";
 
+/// The lists whose items have all fields of their counterparts in a Pod.
+const POD_FIELDS: [&str; 2] = ["podTemplate.imagePullSecrets", "podTemplate.tolerations"];
+
 /// Renders the API reference as Markdown.
 #[must_use]
 pub fn reference() -> String {
     let mut page = INTRODUCTION.to_owned();
+    let mut described = BTreeMap::new();
     for crd in crate::crds_without_tombstones() {
         let schema = crd.spec.versions.first().and_then(|version| version.schema.as_ref()?.open_api_v3_schema.as_ref());
         let Some(schema) = schema else { continue };
@@ -32,26 +37,50 @@ pub fn reference() -> String {
             "\n## {kind}\n\n{description}\n\n| Field in `spec` | Type | Description |\n| --- | --- | --- |\n"
         );
         if let Some(spec) = schema.properties.as_ref().and_then(|properties| properties.get("spec")) {
-            add_rows(&mut page, "", spec);
+            add_rows(&mut page, &mut described, kind, "", spec);
         }
     }
     page
 }
 
-/// Adds a table row for each field below `path`.
-fn add_rows(page: &mut String, path: &str, schema: &JSONSchemaProps) {
+/// Adds a table row for each field below `path`. `described` has the objects so far, by the descriptions of their fields,
+/// so that a type that occurs twice is described once.
+fn add_rows(
+    page: &mut String,
+    described: &mut BTreeMap<Vec<String>, String>,
+    kind: &str,
+    path: &str,
+    schema: &JSONSchemaProps,
+) {
     for (name, field) in schema.properties.iter().flatten() {
         let path = format!("{path}{name}");
         let required = schema.required.iter().flatten().any(|required| required == name);
-        let description = field.description.as_deref().unwrap_or_default().replace('\n', " ").replace('|', "\\|");
         let required = if required { "**Required.** " } else { "" };
-        let _ = writeln!(page, "| `{path}` | {} | {required}{description} |", type_name(field));
-        match &field.items {
-            _ if is_secret_key(field) => {}
-            Some(JSONSchemaPropsOrArray::Schema(item)) => add_rows(page, &format!("{path}[]."), item),
-            _ => add_rows(page, &format!("{path}."), field),
+        let _ = write!(page, "| `{path}` | {} | {required}{}", type_name(field), description(field));
+        let (inner, prefix) = match &field.items {
+            Some(JSONSchemaPropsOrArray::Schema(item)) => (&**item, format!("{path}[].")),
+            _ => (field, format!("{path}.")),
+        };
+        let fields: Vec<_> =
+            inner.properties.iter().flatten().map(|(name, field)| format!("{name} {}", description(field))).collect();
+        if fields.is_empty() || is_secret_key(inner) {
+            page.push_str(" |\n");
+        } else if POD_FIELDS.contains(&path.as_str()) {
+            page.push_str(" Its fields are as in a Pod. |\n");
+        } else if let Some(first) = described.get(&fields) {
+            let _ = writeln!(page, " Its fields are as in {first}. |");
+        } else {
+            described.insert(fields, format!("`{path}` of a {kind}"));
+            page.push_str(" |\n");
+            add_rows(page, described, kind, &prefix, inner);
         }
     }
+}
+
+/// The field's description, without what its type and the introduction say.
+fn description(field: &JSONSchemaProps) -> String {
+    let text = field.description.as_deref().unwrap_or_default().replace('\n', " ").replace('|', "\\|");
+    text.replace("The Secret key that holds the ", "The ").trim_end_matches(" Default false.").to_owned()
 }
 
 /// Whether the schema is that of a `SecretKeyRef`, whose fields the introduction describes once.

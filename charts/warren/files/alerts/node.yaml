@@ -336,6 +336,34 @@ groups:
     annotations:
       summary: Somebody gets no more pages through ntfy, and has not set it up again.
       runbook_url: docs/troubleshooting.md#ntfytopicended
+  - alert: WarrenNobodyToPage
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="NobodyToPage"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A room's critical alerts would page nobody.
+      runbook_url: docs/troubleshooting.md#nobodytopage
+  - alert: WarrenNoHeartbeat
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="NoHeartbeat"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A webhook gets no heartbeat, so its sender's alerts may page nobody.
+      runbook_url: docs/troubleshooting.md#noheartbeat
+  - alert: WarrenPhoneUnconfirmed
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="PhoneUnconfirmed"}) > 0
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: No site can check somebody with the login provider. That person must log in to keep getting pages.
+      runbook_url: docs/troubleshooting.md#phoneunconfirmed
+  - alert: WarrenUnknownGroup
+    expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="UnknownGroup"}) > 0
+    for: 1h
+    labels: {severity: warning}
+    annotations:
+      summary: A room names a group that no account has, so that group's members are neither admitted nor paged.
+      runbook_url: docs/troubleshooting.md#unknowngroup
 
   - alert: WarrenUpgradeNeeded
     expr: max by (job, namespace, app_kubernetes_io_instance) (warren_problems{reason="UpgradeNeeded"}) > 0

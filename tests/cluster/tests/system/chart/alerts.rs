@@ -85,7 +85,8 @@ fn cases() -> Vec<Case> {
                     RecoveryNeeded RecoveryRunning RecoveryIncomplete StandbyInUse StandbyNotReady \
                     InvitationExpired IdentityMismatch IdentityOutdated IdentityInUse TooManyBookmarks \
                     PushServiceFailing LinkProfileMismatch LinkBudgetSpent HistoryWithheld EqualSitesDiffer \
-                    AccountRequestsDelayed NtfyTopicEnded WebhookRefused";
+                    AccountRequestsDelayed NtfyTopicEnded WebhookRefused NobodyToPage NoHeartbeat \
+                    PhoneUnconfirmed UnknownGroup";
     let either = "DomainUnreachable OneWayStream PeerUnreachable PeerAuthenticationFailed UsersNotVouched";
     for (reasons, level, severity) in [
         (errors, "error", "critical"),
