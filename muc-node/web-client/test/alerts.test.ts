@@ -43,13 +43,13 @@ test("an alert stays urgent although its room is read, until a colleague acknowl
   const { link, client, room, states } = await pagedRoom();
   room.unread.markRead(room.history.entries);
   await room.clearInbox();
-  assert.deepEqual([client.urgentCount, client.inboxCount, room.isSettled("1")], [1, 0, false]);
+  assert.deepEqual([client.urgentCount, client.inboxCount, room.notifier.isSettled("1")], [1, 0, false]);
   states[0] = "acknowledged";
   link.deliver(groupchat("2", "bob", element("acknowledged")));
-  assert.equal(room.isSettled("1"), false, "the list is outdated");
+  assert.equal(room.notifier.isSettled("1"), false, "the list is outdated");
   await room.alerts.load();
-  assert.deepEqual([client.urgentCount, room.alerts.open, room.isSettled("1")], [0, 1, true]);
-  assert.equal(room.isSettled("unknown", Date.now() + 1), false, "the page is newer than the list");
+  assert.deepEqual([client.urgentCount, room.alerts.open, room.notifier.isSettled("1")], [0, 1, true]);
+  assert.equal(room.notifier.isSettled("unknown", Date.now() + 1), false, "the page is newer than the list");
 });
 
 test("a count reveals the alerts that have fired or ended while the client was offline", async () => {
@@ -77,7 +77,7 @@ test("a list stays outdated after a failure, and the next tick loads it", async 
   client.tick();
   await settle();
   await room.alerts.load();
-  assert.deepEqual([room.alerts.isOutdated, room.urgentCount], [false, 1]);
+  assert.deepEqual([room.alerts.isOutdated, room.alerts.urgentCount], [false, 1]);
 });
 
 test("a storm causes one request, and further rows are read in pages", async () => {

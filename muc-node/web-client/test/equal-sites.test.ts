@@ -40,7 +40,7 @@ test("a link to a room keeps the special characters of its name", () => {
 test("the cache remembers whether a room is on the equal sites", async () => {
   for (const [domain, expected] of Object.entries({ "rooms.north.test": true, "rooms.ship.test": false })) {
     const { client, room } = await sharedWith(domain);
-    room.save();
+    room.cache.save();
     assert.equal(new Room(client, { jid: ROOM }).isOnEqualSites, expected);
   }
 });

@@ -143,10 +143,10 @@ test("a file is named in the notification, survives an edit, and leaves the cach
   client.preferences.notify[ROOM] = "all";
   link.deliver(post("bob"), edit("bob", `See\n${urlOf("a%20b.png", "ship.example")}`));
   assert.deepEqual([alerts, room.history.messages.map(summaryOf)], [["Look\n📎 a b.png"], ["See\n📎 a b.png"]]);
-  room.save();
+  room.cache.save();
   assert.equal(backend.getItem(CACHE_PREFIX + ROOM)?.includes(ID), true);
   link.deliver(groupchat("r", "bob", `<retract xmlns='${ns.RETRACT}' id='m'/>`));
-  room.save();
+  room.cache.save();
   assert.equal(backend.getItem(CACHE_PREFIX + ROOM)?.includes(ID), false);
 });
 

@@ -59,20 +59,20 @@ test("an urgent message from a lost connection passes do not disturb, once", asy
     await settle();
   }
   assert.deepEqual(messages, ["u"]);
-  assert.equal(room.isSettled("u", 0), false);
+  assert.equal(room.notifier.isSettled("u", 0), false);
 });
 
 test("a read room closes an earlier push, but not one that precedes its message", async () => {
   const { room } = await inRoom();
-  assert.deepEqual([room.isNotificationObsolete("m", 0), room.isNotificationObsolete("m", Date.now())], [true, false]);
+  assert.deepEqual([room.notifier.isObsolete("m", 0), room.notifier.isObsolete("m", Date.now())], [true, false]);
 });
 
 test("the deletion of a mention closes its notification while other messages are unread", async () => {
   const { link, room } = await inRoom();
   link.deliver(groupchat("a", "bob", "<body>Lunch</body>"), groupchat("b", "bob", ALL));
-  assert.equal(room.isNotificationObsolete("b"), false);
+  assert.equal(room.notifier.isObsolete("b"), false);
   link.deliver(groupchat("c", "bob", `<retract xmlns='${ns.RETRACT}' id='b'/>`));
-  assert.equal(room.isNotificationObsolete("b"), true);
+  assert.equal(room.notifier.isObsolete("b"), true);
 });
 
 test("a backlog has one notification, and user text is not a template", () => {

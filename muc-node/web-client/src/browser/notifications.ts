@@ -62,8 +62,9 @@ export async function closeSeenNotifications({ rooms }: Client) {
     const { timestamp } = notification as { timestamp?: number };
     const room = rooms.get(route.room);
     const { message, urgent } = route;
-    const isSeen = message ? room?.isNotificationObsolete(message, timestamp) : isInView(route);
+    const isSeen = message ? room?.notifier.isObsolete(message, timestamp) : isInView(route);
     // A page repeats although its message has been seen, so only the open room takes the place of its notification.
-    if (urgent ? room?.isSettled(message, timestamp) || (isSeen && isInView(route)) : isSeen) notification.close();
+    if (urgent ? room?.notifier.isSettled(message, timestamp) || (isSeen && isInView(route)) : isSeen)
+      notification.close();
   }
 }

@@ -74,7 +74,7 @@ export class Client implements Context {
   /** The number of alerts and urgent messages that await the user's acknowledgement. */
   get urgentCount() {
     const outside = this.outsideMentions.open.map(({ alerts }) => alerts.listing.paging);
-    return sum([...outside, ...[...this.rooms.values()].map((room) => room.urgentCount)]);
+    return sum([...outside, ...[...this.rooms.values()].map((room) => room.alerts.urgentCount)]);
   }
 
   /** The number of unread messages that address the user. */
@@ -154,7 +154,7 @@ export class Client implements Context {
       ROOMS_KEY,
       this.sortedRooms.map(({ jid, name, bookmark: { partner, nick } }) => ({ jid, name, partner, nick })),
     );
-    this.rooms.forEach((room) => room.save());
+    this.rooms.forEach((room) => room.cache.save());
   }
 
   /** Enters a room and bookmarks it. After a refusal, the room stays in the list and shows the reason. */
@@ -332,7 +332,7 @@ export class Client implements Context {
         this.#applyBookmark(bookmark);
         const room = this.rooms.get(bookmark.jid);
         if (isNew && room?.partner) {
-          room.alertsOnEntry = true;
+          room.notifier.alertsOnEntry = true;
           this.#openConversation(room).catch(ignoreFailure);
         }
       }

@@ -82,7 +82,7 @@ export class Inbox {
     } else if (kind === "correction" && amended) {
       this.#setVersion(amended, id);
       amended.entry = entry;
-    } else if (this.room.weigh(entry) === "mention" && !this.#find(id)) {
+    } else if (this.room.notifier.weigh(entry) === "mention" && !this.#find(id)) {
       this.#items.push({ id, at, urgent: isUrgentMessage(entry), version: "", read: false, entry });
       this.#prune();
     }

@@ -1,9 +1,10 @@
 // Suggests people to mention, and remembers whom the user has chosen until the message is sent.
-import { foldSpelling, wordOffsets } from "../text/words";
+import { foldCase, foldSpelling, wordOffsets } from "../text/words";
+import type { Mention } from "../xmpp/entry";
 import type { Draft, Reference } from "../xmpp/outgoing";
 import type { Person } from "../xmpp/people";
 import { domain, localpart } from "../xmpp/stanza";
-import { labelOf, matchesPerson } from "./people";
+import { joinTags, labelOf, matchesPerson } from "./people";
 import type { Room } from "./room";
 import { DRAFT_PREFIX } from "./store";
 
@@ -53,6 +54,18 @@ export class Mentions {
     return [...people.values()]
       .filter((person) => isOther(person) && isMatch(person))
       .sort((a, b) => rank(a) - rank(b));
+  }
+
+  /** The user name or the site of a mentioned person whose name another person has too. */
+  tagOfNamesake({ jid, name }: Mention) {
+    if (!jid) return undefined;
+    const { room } = this;
+    const { account, directory } = room.context;
+    const isOnOtherSite = (other: Person) =>
+      other.jid && domain(other.jid) !== domain(jid) && foldCase(other.name) === foldCase(name.slice(1));
+    const people = room.isShared ? [directory.person(account.jid, room.nick), ...room.knownPeople] : [];
+    const site = people.some(isOnOtherSite) && directory.siteName(domain(jid));
+    return joinTags(directory.person(jid).user, site) || undefined;
   }
 
   /** Whether `partial` can become `@all`, which needs the same right as an urgent message. */

@@ -1,53 +1,35 @@
 // One room of the user's list. It keeps the occupancy, the history, the unread counts and the outbox in step.
 import { t } from "../text/catalogue";
-import { proseOf } from "../text/prose";
-import { foldCase, hasPhrase } from "../text/words";
 import type { Bookmark } from "../xmpp/account";
-import { ping, submitForm } from "../xmpp/administration";
-import { type AlertRow, type Listing, parseListing } from "../xmpp/alerts";
+import { ping } from "../xmpp/administration";
 import { readArchive } from "../xmpp/archive";
 import { fetchRoomInfo, fetchSites, type RoomInfo, type Site } from "../xmpp/discovery";
-import { type Entry, isUrgentMessage, type Mention, parseEntry } from "../xmpp/entry";
+import { type Entry, parseEntry } from "../xmpp/entry";
 import type { Values } from "../xmpp/forms";
 import { failedWith, Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link";
-import * as ns from "../xmpp/ns";
 import type { Draft } from "../xmpp/outgoing";
-import type { Person } from "../xmpp/people";
 import { statusCodes } from "../xmpp/presence";
-import { attr, domain, type Element, localpart } from "../xmpp/stanza";
-import type { InboxItem } from "../xmpp/unread";
-import { AlertList } from "./alert-list";
-import { alertOf } from "./alerts";
+import { attr, type Element, localpart } from "../xmpp/stanza";
 import type { Context } from "./context";
 import { Delivery } from "./delivery";
 import { isSamePerson, otherEqualSites } from "./equal-sites";
-import { followsRecovery, History, MAX_WINDOW_ENTRIES } from "./history";
-import { Inbox, type Item } from "./inbox";
+import { followsRecovery, History } from "./history";
+import { Inbox } from "./inbox";
+import { join } from "./joining";
 import { Mentions } from "./mentions";
 import { Members } from "./members";
+import { Notifier } from "./notifier";
 import { Occupancy } from "./occupancy";
 import { Outbox } from "./outbox";
-import { isGuest, isRemote, joinTags, labelOf } from "./people";
-import { CACHE_PREFIX } from "./store";
-import { isAmendment } from "./transcript";
+import { isGuest, isRemote, labelOf } from "./people";
+import { RoomAlerts } from "./room-alerts";
+import { RoomCache } from "./room-cache";
 import { Typing } from "./typing";
-import { type Scanned, Unread, type Weight } from "./unread";
+import { Unread } from "./unread";
 import { Uploads } from "./uploads";
 
-const MAX_CACHED_ENTRIES = 50;
-const MAX_ALIASES = 20;
 /** The join history to request from a room that has no archive. */
 const JOIN_HISTORY_MESSAGES = 50;
-
-interface Snapshot {
-  entries: Entry[];
-  topic: string;
-  ownId?: string;
-  count: number;
-  inbox?: InboxItem[];
-  scanned?: Scanned;
-  isOnEqualSites?: boolean;
-}
 
 export class Room {
   readonly jid: string;
@@ -56,7 +38,9 @@ export class Room {
   readonly history: History;
   readonly unread: Unread;
   readonly inbox: Inbox;
-  readonly alerts: AlertList;
+  readonly alerts: RoomAlerts;
+  readonly notifier = new Notifier(this);
+  readonly cache: RoomCache;
   readonly outbox: Outbox;
   readonly uploads: Uploads;
   readonly delivery: Delivery;
@@ -74,21 +58,16 @@ export class Room {
   isOnEqualSites?: boolean;
   topic: string;
   ownId?: string;
-  /** A message has put this conversation into the list, and may precede the join. */
-  alertsOnEntry = false;
-  /** The alerts of the messages that have been shown, by scope. */
-  readonly #cards = new Map<string, AlertList>();
   #needsRecount = false;
-  #saved = "";
-  #enteredAt = 0;
 
   constructor(
     readonly context: Context,
     public bookmark: Bookmark,
   ) {
     const { jid } = bookmark;
-    const cached = context.store.get<Snapshot>(CACHE_PREFIX + jid);
     this.jid = jid;
+    this.cache = new RoomCache(this);
+    const cached = this.cache.load();
     this.topic = cached?.topic ?? "";
     this.ownId = cached?.ownId;
     this.isOnEqualSites = cached?.isOnEqualSites;
@@ -103,7 +82,7 @@ export class Room {
     this.unread.count = cached?.count ?? 0;
     this.unread.scanned = cached?.scanned;
     this.inbox = new Inbox(this, cached?.inbox);
-    this.alerts = new AlertList(context, jid);
+    this.alerts = new RoomAlerts(this);
     this.outbox = new Outbox(context, jid);
     this.uploads = new Uploads(context, this);
     this.delivery = new Delivery(context, jid);
@@ -148,23 +127,6 @@ export class Room {
     return this.inbox.pending.filter(({ id }) => rows.some(({ message }) => message === id));
   }
 
-  /** The number of alerts and urgent messages that await the user's acknowledgement. */
-  get urgentCount() {
-    const { paging, rows } = this.alerts.listing;
-    return paging - rows.filter((row) => row.state === "paging" && !this.#awaitsUser(row)).length;
-  }
-
-  #awaitsUser({ state, urgent, author, hasOwnAcknowledgement }: AlertRow) {
-    return state === "paging" && !hasOwnAcknowledgement && !(urgent && author === this.nick);
-  }
-
-  alertsIn(scope: string) {
-    if (this.#cards.size > 2 * MAX_WINDOW_ENTRIES) this.#cards.clear();
-    const list = this.#cards.get(scope) ?? new AlertList(this.context, this.jid, scope);
-    this.#cards.set(scope, list);
-    return list;
-  }
-
   /** The loaded message that has a version with this id. */
   messageOf(id: string) {
     return this.history.messages.find(({ versions }) => versions.includes(id));
@@ -187,11 +149,6 @@ export class Room {
 
   get notify() {
     return this.context.preferences.notify[this.jid] ?? (this.partner ? "all" : "mentions");
-  }
-
-  get #notifiable() {
-    if (this.notify === "none") return 0;
-    return this.notify === "all" ? this.unread.count : this.unread.mentions;
   }
 
   get isModerator() {
@@ -251,63 +208,17 @@ export class Room {
     return entry.author === this.ownId;
   }
 
-  weigh(entry: Entry): Weight {
-    if (entry.removal || this.isOwn(entry)) return "none";
-    const own = entry.mentioned?.filter((mention) => mention.all || this.#namesUser(mention));
-    if (entry.kind !== "text") return own?.some(({ repeated }) => !repeated) ? "mention" : "none";
-    // Few messages have the word at all, and that test needs no parser.
-    const hasWord = (word: string) => hasPhrase(entry.text, word) && hasPhrase(proseOf(entry), word);
-    return own?.length || isUrgentMessage(entry) || this.context.preferences.words.some(hasWord)
-      ? "mention"
-      : "message";
-  }
-
-  #namesUser({ jid, id }: Mention) {
-    return jid ? jid === this.context.account.jid : id === this.ownId;
-  }
-
   /** In a room on equal sites, a page for one of a person's accounts concerns all of them. */
   isSamePerson(a = "", b = "") {
     return a === b || (!!this.isOnEqualSites && isSamePerson(this.context.account, a, b));
-  }
-
-  /** Whether nothing pages the user any more, by a list that is newer than the page. */
-  isSettled(id = "", shownAt = Infinity) {
-    const { alerts } = this;
-    const isCovered = shownAt < Math.max(alerts.checkedAt, this.#enteredAt) || this.history.has(id);
-    return this.state === "ready" && isCovered && !alerts.isOutdated && this.urgentCount === 0;
-  }
-
-  /** The user name or the site of a mentioned person whose name another person has too. */
-  tagOfNamesake({ jid, name }: Mention) {
-    if (!jid) return undefined;
-    const { account, directory } = this.context;
-    const isOnOtherSite = (other: Person) =>
-      other.jid && domain(other.jid) !== domain(jid) && foldCase(other.name) === foldCase(name.slice(1));
-    const people = this.isShared ? [directory.person(account.jid, this.nick), ...this.knownPeople] : [];
-    const site = people.some(isOnOtherSite) && directory.siteName(domain(jid));
-    return joinTags(directory.person(jid).user, site) || undefined;
-  }
-
-  /** Whether the message of a notification has been seen on any device, or removed. */
-  isNotificationObsolete(id: string, shownAt = Infinity) {
-    const { history, inbox, occupancy, unread } = this;
-    if (this.state !== "ready") return false;
-    if (inbox.hasSeen(id) || history.messages.some((message) => message.id === id && message.removal)) return true;
-    if (unread.hasReceivedMention(id) && !inbox.has(id) && inbox.unlisted === 0) return true;
-    // This tab may never load the message of an earlier push, but the counts cover it.
-    return occupancy.archived && shownAt < this.#enteredAt && unread.count + inbox.count === 0;
   }
 
   /** Joins the room. With `configuration`, the room must be new. The outcome is in `state` and `refusal`. */
   async enter(configuration?: Values) {
     if (this.state === "entering" || this.state === "ready") return;
     this.state = "entering";
-    this.#enteredAt = Date.now();
     this.refusal = undefined;
-    // After a lost connection, the user must hear of what a notification would have announced.
-    const known = this.occupancy.self ? this.#notifiable : Infinity;
-    const knownAlerts = this.occupancy.self && this.alerts.listing;
+    const known = this.notifier.beforeJoin();
     this.context.changed();
     try {
       await this.#join(configuration);
@@ -323,12 +234,10 @@ export class Room {
       this.members.reset();
       this.state = "ready";
       // The user may first open the room during an outage.
-      void this.#checkEqualSites();
-      if (this.alertsOnEntry && this.unread.count > 0) this.#alertOfNewest().catch(ignoreFailure);
-      this.alertsOnEntry = false;
+      void this.checkEqualSites();
       // A room without an archive has no count that would report its alerts.
       if (!this.occupancy.archived) void this.alerts.refresh();
-      if (knownAlerts) void this.#alertOfMissed(knownAlerts, known);
+      this.notifier.afterJoin(known);
       this.outbox.flush();
       this.uploads.flush();
       this.context.changed();
@@ -345,40 +254,7 @@ export class Room {
     if (this.state !== "entering") throw Failure.offline();
     const mayLackArchive = failedWith(countError, "service-unavailable", "forbidden");
     if (mayLackArchive && !this.occupancy.self) this.history.clear();
-    await this.#joinWithFreeNick(mayLackArchive ? JOIN_HISTORY_MESSAGES : 0);
-    try {
-      // A join creates a missing room. An old bookmark must not bring back a private room as a public one.
-      if (this.occupancy.created !== !!configuration)
-        throw new Failure(configuration ? "room-exists" : "item-not-found");
-      if (configuration) await submitForm(this.context.link, this.jid, ns.MUC_OWNER, configuration);
-    } catch (error) {
-      this.occupancy.leave(this.nick);
-      throw error;
-    }
-  }
-
-  /**
-   * Where messages show accounts, a namesake takes an alias of the form that rooms give to remote people. So does a
-   * user on equal sites, whose own account on another site may hold the name.
-   */
-  async #joinWithFreeNick(historyLength: number) {
-    const { account } = this.context;
-    const { password, partner } = this.bookmark;
-    let { nick } = this;
-    let prefix = `${this.bookmark.nick || account.nick} `;
-    for (let attempt = 1; ; attempt++) {
-      try {
-        return await this.occupancy.join(nick, password, historyLength, partner ? "all" : "on-request");
-      } catch (error) {
-        // A nickname cannot mix a right-to-left name with a domain (RFC 3454 section 6).
-        if (attempt === 2 && failedWith(error, "jid-malformed")) prefix = "";
-        else if (!failedWith(error, "conflict") || attempt > MAX_ALIASES || isGuest(account.jid)) throw error;
-        if (attempt === 1) await Promise.all([this.refreshInfo(), this.#checkEqualSites()]);
-        if (this.state !== "entering") throw Failure.offline();
-        if (!this.info?.showsAddresses && !this.isOnEqualSites) throw error;
-        nick = `${prefix}(${domain(account.jid)})${attempt > 1 ? ` ${attempt}` : ""}`;
-      }
-    }
+    await join(this, mayLackArchive ? JOIN_HISTORY_MESSAGES : 0, configuration);
   }
 
   /** Handles the end of the user's presence in the room. After a temporary cause, `tick` rejoins. */
@@ -396,8 +272,7 @@ export class Room {
       this.topic = "";
       this.history.clear();
       this.inbox.reset();
-      this.alerts.listing = parseListing();
-      this.#cards.clear();
+      this.alerts.clear();
       this.unread.reset();
     }
     this.context.changed();
@@ -407,7 +282,7 @@ export class Room {
     this.state = "left";
     for (const item of this.uploads.items) this.uploads.cancel(item);
     this.occupancy.leave(this.nick);
-    this.context.store.delete(CACHE_PREFIX + this.jid);
+    this.cache.delete();
   }
 
   /** Does the periodic work of a connected client. */
@@ -417,7 +292,7 @@ export class Room {
     this.outbox.flush();
     this.typing.expire();
     this.unread.publish();
-    for (const list of [this.alerts, ...this.#cards.values()]) if (list.isOutdated) void list.load();
+    this.alerts.retry();
     if (this.#needsRecount) this.recount();
   }
 
@@ -462,7 +337,7 @@ export class Room {
     this.context.changed();
   }
 
-  async #checkEqualSites() {
+  async checkEqualSites() {
     const mayBeOnEqualSites = !this.partner && otherEqualSites(this.context.account).length > 0;
     if (mayBeOnEqualSites && this.isOnEqualSites === undefined) await this.refreshSites();
   }
@@ -493,58 +368,14 @@ export class Room {
       this.history.atEnd = false;
       return;
     }
-    if (!this.unread.receive(entry.id, this.weigh(entry))) return;
+    if (!this.unread.receive(entry.id, this.notifier.weigh(entry))) return;
     if (followsRecovery(entry) && this.occupancy.archived) this.history.clear();
     this.history.receive(entry);
     if (this.inbox.receive(entry)) this.#needsRecount = true;
-    if (this.#mayChangeAlerts(entry)) void this.alerts.refresh();
+    this.alerts.receive(entry);
     if (entry.kind === "notice" && this.info) void this.refreshSites();
     if (entry.kind === "retraction" && this.unread.count > 0) this.#needsRecount = true;
-    this.#alert(entry);
-  }
-
-  /** The room marks what its own users send, but not what comes from other software or from a recovery. */
-  #mayChangeAlerts(entry: Entry) {
-    const { changesAlerts, urgent, target = "" } = entry;
-    const amendsPage = isAmendment(entry) && (this.alerts.open > 0 || !!this.messageOf(target)?.urgent);
-    return changesAlerts || urgent || amendsPage || followsRecovery(entry);
-  }
-
-  /** Announces what has arrived since the user knew of `known` and of `count` messages. */
-  async #alertOfMissed(known: Listing, count: number) {
-    const { alerts, context, jid: room, label: title } = this;
-    await alerts.load();
-    const row = alerts.listing.rows.find((it) => this.#awaitsUser(it) && !known.rows.some(({ id }) => id === it.id));
-    if (row || alerts.listing.paging > known.paging) {
-      const item: Item = { id: row?.message ?? "", at: 0, urgent: true, version: "", read: false };
-      if (item.id) await this.inbox.load([item]);
-      if (item.entry) this.#alert({ ...item.entry, urgent: true });
-      else context.alert({ room, message: row?.message, title, text: t.urgent, urgent: true });
-    } else if (this.#notifiable > count) {
-      context.alert({ room, title, text: t.newMessages });
-    }
-  }
-
-  async #alertOfNewest() {
-    await this.history.loadLatest();
-    const newest = this.history.messages.at(-1);
-    if (newest) this.#alert(newest);
-  }
-
-  #alert(entry: Entry) {
-    const weight = this.weigh(entry);
-    if (weight === "none") return;
-    this.alertsOnEntry = false;
-    const isOwn = (mention: Mention) =>
-      this.#namesUser(mention) || (!!entry.urgent && this.isSamePerson(mention.jid, this.context.account.jid));
-    const isWanted = () =>
-      this.notify === "all" || (this.notify === "mentions" && (weight !== "message" || !!entry.urgent));
-    const { partner } = this.bookmark;
-    this.context.directory.withPerson(partner?.jid ?? entry.jid, partner?.name ?? entry.nick, (person) => {
-      const author = partner ? this.label : labelOf(person);
-      const alert = alertOf(entry, { room: this.jid, name: this.name, author, private: !!partner }, isOwn);
-      this.context.alert({ ...alert, pushed: alert.pushed || this.notify === "all" }, isWanted);
-    });
+    this.notifier.announce(entry);
   }
 
   #receiveError(stanza: Element) {
@@ -576,24 +407,5 @@ export class Room {
   retract(target: Entry) {
     // The deletion of a false alarm must not wait behind the backlog.
     this.send({ text: "", retracts: target.id, urgent: target.urgent && this.maySendUrgent });
-  }
-
-  /** Writes the offline cache. A room without an archive keeps no messages, so neither does the cache. */
-  save() {
-    const entries = this.occupancy.archived
-      ? this.history.entries.filter((entry) => entry.stored).slice(-MAX_CACHED_ENTRIES)
-      : [];
-    const snapshot: Snapshot = {
-      entries,
-      topic: this.topic,
-      ownId: this.ownId,
-      count: this.unread.count,
-      inbox: this.occupancy.archived ? this.inbox.snapshot : [],
-      scanned: this.unread.scanned,
-      isOnEqualSites: this.isOnEqualSites,
-    };
-    const json = JSON.stringify(snapshot);
-    if (json !== this.#saved) this.context.store.set(CACHE_PREFIX + this.jid, snapshot);
-    this.#saved = json;
   }
 }

@@ -87,7 +87,7 @@ export class Unread {
    */
   markRead(entries: readonly Entry[]) {
     const newest = entries.findLastIndex(
-      (entry) => entry.stored && (entry.kind === "text" || this.room.weigh(entry) !== "none"),
+      (entry) => entry.stored && (entry.kind === "text" || this.room.notifier.weigh(entry) !== "none"),
     );
     const current = entries.findIndex(({ id }) => id === this.position);
     // If nothing is unread, an unknown position can name a message that has reached only another device.

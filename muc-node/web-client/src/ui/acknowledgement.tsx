@@ -41,7 +41,7 @@ function AcknowledgeButton({ room, message, tabIndex }: Props) {
   );
 }
 
-const hasEnded = (room: Room, { scope }: Message) => !!scope && room.alertsIn(scope).hasEnded;
+const hasEnded = (room: Room, { scope }: Message) => !!scope && room.alerts.card(scope).hasEnded;
 
 function peopleOf(room: Room, message: Message) {
   const acknowledged = acknowledgementsOf(message).map((reaction) => ({

@@ -238,7 +238,7 @@ export function AlertPanel({ room }: { room: Room }) {
   const [choice, setChoice] = useState<boolean>();
   // An acknowledgement must not fold the list under the user's hands.
   const hasPaged = useRef(false);
-  hasPaged.current = list.open > 0 && (hasPaged.current || room.urgentCount > 0);
+  hasPaged.current = list.open > 0 && (hasPaged.current || room.alerts.urgentCount > 0);
   useRefresh(list);
   if (list.open === 0) return null;
   const isExpanded = choice ?? hasPaged.current;
@@ -282,7 +282,7 @@ export function AlertCard(props: { list: AlertList; tabIndex: number; children: 
 /** Returns a message's alerts, which follow the room's while the message is on the screen, and the message's ref. */
 export function useAlertsOf(room: Room, { scope }: Entry) {
   const ref = useRef<HTMLElement>(null);
-  const list = scope ? room.alertsIn(scope) : undefined;
+  const list = scope ? room.alerts.card(scope) : undefined;
   const isLive = room.state === "ready" && !list?.hasEnded;
   const { checkedAt } = room.alerts;
   useEffect(() => {

@@ -125,7 +125,9 @@ function ConversationRow({ room }: { room: Room }) {
   return (
     <Row
       link={href({ room: room.jid })}
-      entry={history.atEnd ? history.messages.findLast((message) => room.weigh(message) !== "none") : undefined}
+      entry={
+        history.atEnd ? history.messages.findLast((message) => room.notifier.weigh(message) !== "none") : undefined
+      }
       count={room.unread.count}
       onDone={() => room.clearInbox()}
     />
@@ -155,7 +157,7 @@ function sectionsOf({ sortedRooms, privateChats, outsideMentions }: Client) {
     ...sortedRooms
       .filter((room) => room.alerts.open + room.outbox.marks.length > 0)
       .map((room) => ({
-        paging: room.urgentCount,
+        paging: room.alerts.urgentCount,
         row: <RoomAlerts key={room.jid} room={room} first={FIRST_ALERTS_PER_ROOM} />,
       })),
   ].sort((a, b) => Math.sign(b.paging) - Math.sign(a.paging));

@@ -51,7 +51,7 @@ export function MessageText({ message, room, tabIndex, children }: TextProps) {
           text={text}
           {...action}
           mentions={mentioned}
-          siteOf={(mention) => room?.tagOfNamesake(mention)}
+          siteOf={(mention) => room?.mentions.tagOfNamesake(mention)}
           unstyled={unstyled}
           tabIndex={tabIndex}
         />
@@ -179,7 +179,7 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
   const tabIndex = focused ? 0 : -1;
   const { list, ref } = useAlertsOf(room, message);
   const isUrgent = message.isCard ? !!list?.listing.paging : isPage(message) && !list?.hasEnded;
-  const emphasis = isUrgent ? "urgent" : !message.urgent && room.weigh(message) === "mention" && "mention";
+  const emphasis = isUrgent ? "urgent" : !message.urgent && room.notifier.weigh(message) === "mention" && "mention";
   const text = (
     <MessageText message={message} room={room} tabIndex={tabIndex}>
       {message.files?.map((file) => (

@@ -24,7 +24,7 @@ export function RoomLabel({ room }: { room: Room }) {
         {partner?.site && <small class="grow">{partner.site}</small>}
       </bdi>
       {(hasFailure || (room.hasUnsent && room.state !== "ready")) && <small>{t.unsent}</small>}
-      <UrgentCount count={room.urgentCount} />
+      <UrgentCount count={room.alerts.urgentCount} />
       {mentions > 0 && (!partner || count === 0) && (
         <span class="badge mentions" role="img" aria-label={t.mentions(mentions)}>
           @{mentions}

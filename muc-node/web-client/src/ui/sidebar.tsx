@@ -21,7 +21,7 @@ import { MainLinks } from "./site-links";
 import { UrgentCount } from "./urgent";
 
 function RoomLink({ room, current }: { room: Room; current: boolean }) {
-  const count = room.unread.count + room.addressed + room.urgentCount;
+  const count = room.unread.count + room.addressed + room.alerts.urgentCount;
   return (
     <a
       class={room.notify === "none" ? "row muted" : count > 0 ? "row unread" : "row"}

@@ -45,7 +45,7 @@ function moveFocus(event: KeyboardEvent) {
 function firstUnread(room: Room, readUpTo: string) {
   const { entries, messages } = room.history;
   const index = entries.findIndex((entry) => entry.id === readUpTo);
-  const first = index < 0 ? undefined : entries.slice(index + 1).find((entry) => room.weigh(entry) !== "none");
+  const first = index < 0 ? undefined : entries.slice(index + 1).find((entry) => room.notifier.weigh(entry) !== "none");
   return first && messages.findLast(({ versions }) => versions.includes(first.id))?.id;
 }
 
