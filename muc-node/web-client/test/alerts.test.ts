@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "ltx";
 import { History } from "../src/state/history";
-import { isPage, parseEntry } from "../src/xmpp/entry";
+import { isEvent, isPage, parseEntry } from "../src/xmpp/entry";
 import { Failure } from "../src/xmpp/link";
 import * as ns from "../src/xmpp/ns";
 import { urgencyHeader } from "../src/xmpp/outgoing";
@@ -171,4 +171,21 @@ test("hidden entries neither fill the window nor end a load", async () => {
   history.clear();
   await history.loadAround("500");
   assert.deepEqual([history.has("500"), history.shownFor("500")], [true, "1001"]);
+});
+
+test("a hand-over updates the person on call, also without its message, and cannot be edited", async () => {
+  const { link, room } = await inRoom();
+  room.history.atEnd = true;
+  link.respond = () => "<alerts pageable='2'><on-call nick='me' own='true'/></alerts>";
+  link.deliver(groupchat("1", "me", `<body>me is on call.</body>${element("on-call", "v='1' nick='me'")}`));
+  await room.alerts.load();
+  assert.deepEqual(room.alerts.listing.onCall, { nick: "me", isOwn: true, isPageable: true });
+  assert.equal(room.lastOwnMessage, undefined);
+
+  link.respond = () => "<alerts pageable='0'><on-call nick='Tina' pageable='false'/></alerts>";
+  link.deliver(`<message type='groupchat' from='${ROOM}'>${element("on-call", "v='2' nick='Tina'")}</message>`);
+  await room.alerts.load();
+  assert.deepEqual(room.alerts.listing.onCall, { nick: "Tina", isOwn: false, isPageable: false });
+  assert.equal(room.alerts.listing.pageable, 0);
+  assert.deepEqual(room.history.messages.map(isEvent), [true]);
 });

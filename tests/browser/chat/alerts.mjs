@@ -1,14 +1,21 @@
 // The open alerts at the top of a room and in the inbox, and the cards of their messages.
 import assert from "node:assert/strict";
+import { once } from "node:events";
+import http from "node:http";
 import { inspect } from "./inspect.mjs";
 import { WEBHOOK_TOKEN } from "./site.mjs";
-import { addAccount, bot, device, hq, test } from "./world.mjs";
+import { addAccount, addPerson, bot, device, hq, test } from "./world.mjs";
 
 /** @typedef {import("./world.mjs").User} User */
 
 const ROOM = hq.room("incidents");
 const INBOX = `${hq.url}/chat#page=inbox`;
 const STARTED_AT = Date.now() - 12 * 60_000;
+
+const ntfy = http.createServer((_, response) => response.setHeader("connection", "close").end());
+await once(ntfy.listen(0, "127.0.0.1").unref(), "listening");
+const { port } = /** @type {import("node:net").AddressInfo} */ (ntfy.address());
+hq.configureClients({ notifications: { ntfy: { url: `http://127.0.0.1:${port}` } } });
 
 const tokenSecretRef = { name: "webhook", key: "token" };
 hq.declareRooms({
@@ -232,4 +239,54 @@ test("an acknowledgement outlasts an outage, and a refusal shows its reason", as
   hq.web.restore();
   await ann.waitFor(".inbox .pending", "Not sent.");
   await ann.waitForNo(".inbox .welcome");
+});
+
+test("the header shows who is on call, and a warning stays until that person can be paged", async () => {
+  await Promise.all([addPerson("ann", "Ann Liddell"), addPerson("tina", "Tina Berg")]);
+  const [ann, tina] = await Promise.all([member("ann"), member("tina")]);
+  await ann.waitFor(".facts .on-call", "Nobody is on call");
+  await ann.waitFor(".unpageable", "Nobody can be paged");
+  await notify([alert("ApiDown", "api-0", "critical", "No replica is healthy")]);
+  await ann.waitFor(".panel .alert .unpaged");
+  await inspect(ann, "on-call-nobody");
+
+  await ann.follow(".unpageable a");
+  await ann.follow("#ntfy [value=on]");
+  await ann.press(".checklist summary");
+  await inspect(ann, "on-call-checklist");
+  await ann.page.goto(`${hq.url}/chat#room=${ROOM}`);
+  await tina.waitFor(".panel .alert .paged", "Ann Liddell");
+  await tina.waitFor("article .alert .paged", "Ann Liddell");
+  await tina.waitForNo(".unpageable, .unpaged");
+
+  await ann.press(".on-call");
+  await ann.waitFor("dialog li", "Tina Berg");
+  await inspect(ann, "on-call-dialog");
+  await ann.press("dialog li button", "Hand over");
+  await ann.waitForNo("dialog");
+  await tina.waitFor(".on-call", "You are on call");
+  await tina.waitFor(".unpageable", "You are on call, but cannot be paged");
+  await ann.waitFor(".unpageable", "Tina Berg");
+  await ann.waitFor(".hand-over", "Tina Berg");
+  await inspect(ann, "on-call-unpageable");
+
+  await ann.press(".on-call");
+  await ann.press("dialog button", "Take over");
+  await tina.waitFor(".on-call", "Ann Liddell");
+  await tina.waitFor(".hand-over", "went on call");
+  await tina.waitForNo(".unpageable");
+  await tina.write("Thanks, I have no phone here.");
+  await ann.waitForMessage("no phone");
+  await inspect(ann, "on-call-own");
+
+  await tina.write("/oncall @nemo");
+  await tina.waitFor("[role=alert]", "member of this room");
+  await tina.fill("textarea", "/oncall nobody");
+  await tina.page.keyboard.press("Enter");
+  await ann.waitFor(".on-call", "Nobody is on call");
+  await tina.write("/oncall @Ann Liddell ");
+  await ann.waitFor(".on-call", "You are on call");
+  await ann.page.reload();
+  await ann.waitFor(".on-call", "You are on call");
+  await waitForCount(ann, ".hand-over", 4);
 });

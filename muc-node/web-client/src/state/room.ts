@@ -4,7 +4,7 @@ import type { Bookmark } from "../xmpp/account";
 import { ping } from "../xmpp/administration";
 import { readArchive } from "../xmpp/archive";
 import { fetchRoomInfo, fetchSites, type RoomInfo, type Site } from "../xmpp/discovery";
-import { type Entry, parseEntry } from "../xmpp/entry";
+import { type Entry, isEvent, parseEntry } from "../xmpp/entry";
 import type { Values } from "../xmpp/forms";
 import { failedWith, Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link";
 import type { Draft } from "../xmpp/outgoing";
@@ -201,7 +201,9 @@ export class Room {
   }
 
   get lastOwnMessage() {
-    return this.history.messages.findLast((other) => this.isOwn(other) && other.kind === "text" && !other.removal);
+    return this.history.messages.findLast(
+      (other) => this.isOwn(other) && other.kind === "text" && !isEvent(other) && !other.removal,
+    );
   }
 
   isOwn(entry: Entry) {
@@ -356,6 +358,8 @@ export class Room {
     else this.typing.receive(entry.nick, stanza);
     if (!this.occupancy.archived) this.history.atStart = this.history.atEnd = true;
 
+    // A hand-over on another site can arrive without its message.
+    if (entry.changesAlerts && !entry.stored && !entry.nick) void this.alerts.refresh();
     if (entry.notice === "shared" || (entry.kind === "other" && !entry.stored)) return;
     if (wasJoined) this.#receiveLive(entry);
     else if (!this.occupancy.archived && entry.kind !== "topic")

@@ -18,6 +18,7 @@ export const removedContent = (removal: Removal) => ({
   mentioned: undefined,
   urgent: undefined,
   scope: undefined,
+  onCall: undefined,
   spoiler: undefined,
   emojis: undefined,
   removal,

@@ -41,9 +41,9 @@ export function formatAge(at: number) {
 const MAX_NAMES = 3;
 
 /** Isolates the direction of each name. */
-export function formatNames(names: string[]) {
+export function formatNames(names: string[], total = names.length) {
   const shown = names.slice(0, MAX_NAMES).map((name) => `\u2068${name}\u2069`);
-  return shown.join(", ") + (names.length > shown.length ? ` ${t.andMore(names.length - shown.length)}` : "");
+  return shown.join(", ") + (total > shown.length ? ` ${t.andMore(total - shown.length)}` : "");
 }
 
 /** Rounds an estimate, given in seconds. */

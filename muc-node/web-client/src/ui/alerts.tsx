@@ -116,7 +116,7 @@ function useSummary(list: AlertList, { urgent, message, summary }: AlertRow, ent
 
 function Row({ list, row, linked, entry, tabIndex }: Omit<Props, "first"> & { row: AlertRow }) {
   const { directory } = useShell().client;
-  const { state, urgent, start, heard, message, acknowledgedBy, closedBy } = row;
+  const { state, urgent, start, heard, message, paged, pagedCount, acknowledgedBy, closedBy } = row;
   const isOpen = !hasEnded(row);
   const name = row.name || directory.withSiteName(row.author);
   const summary = useSummary(list, row, entry);
@@ -143,6 +143,12 @@ function Row({ list, row, linked, entry, tabIndex }: Omit<Props, "first"> & { ro
         ))}
         {start > 0 && <time title={formatMoment(start)}>{urgent ? formatAge(start) : t.began(formatAge(start))}</time>}
         {isOpen && !urgent && heard > 0 && <time title={formatMoment(heard)}>{t.lastReported(formatAge(heard))}</time>}
+        {paged.length > 0 && (
+          <span class="paged">{t.paged(formatNames(paged, Math.max(pagedCount, paged.length)))}</span>
+        )}
+        {state === "paging" && paged.length === 0 && list.listing.pageable === 0 && (
+          <span class="unpaged">{t.nobodyPaged}</span>
+        )}
         {acknowledgedBy.length > 0 && <span class="by">{t.acknowledgedBy(formatNames(acknowledgedBy))}</span>}
         {closedBy && <span class="by">{t.closedBy(formatNames([closedBy]))}</span>}
       </small>
@@ -192,11 +198,12 @@ function Counts({ list }: { list: AlertList }) {
   );
 }
 
-/** Keeps the ages and the times of the last reports current. */
+/** Keeps the ages, the times of the last reports and the number of people who can be paged current. */
 function useRefresh(list: AlertList) {
   useEffect(() => {
     const timer = setInterval(() => {
-      if (list.open > 0 && !document.hidden) void list.refresh();
+      const { onCall, pageable } = list.listing;
+      if ((list.open > 0 || onCall || pageable) && !document.hidden) void list.refresh();
     }, REFRESH_INTERVAL_MS);
     return () => clearInterval(timer);
   }, [list]);

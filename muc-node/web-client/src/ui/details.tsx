@@ -9,6 +9,7 @@ import { ChangeNickname, ChangeTopic, DestroyRoom, LeaveRoom } from "./dialogs/r
 import { RoomSettings } from "./dialogs/room-settings";
 import { useAction, useShell } from "./hooks";
 import { IconButton } from "./icon";
+import { mayHandOver, OnCallDialog } from "./on-call";
 import { People } from "./people";
 import { StyledText } from "./styled";
 
@@ -61,6 +62,7 @@ export function Details({ room, onClose }: { room: Room; onClose: () => void }) 
         )}
         <section>
           {(room.isModerator || info?.anyoneSetsTopic) && action(t.changeTopic, <ChangeTopic room={room} />)}
+          {mayHandOver(room) && action(t.onCall, <OnCallDialog room={room} />)}
           {room.isOwner && action(t.roomSettings, <RoomSettings room={room} />)}
           {room.isAdmin && action(t.members, <Members room={room} />)}
           {/* Elsewhere, people see the name of the account. */}

@@ -1,9 +1,9 @@
-// A notice of the room, or a change of topic: one line, with details on request.
+// A notice of the room, a change of topic or a hand-over: one line, with details on request.
 import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
-import { formatMoment, formatTime } from "../text/format";
+import { formatMoment, formatNames, formatTime } from "../text/format";
 import { wordNotice } from "../text/notices";
 import { Invite } from "./dialogs/invite";
 import { useShell } from "./hooks";
@@ -14,11 +14,30 @@ const GOOD_NEWS = ["restored", "reattached", "recovered", "standby", "late", "pu
 /** The notices whose first fact decides whether they are good news. */
 const MIXED_NEWS = ["sites", "unheard"];
 
+/** A scheduler's hand-over has this author, which is no person. */
+const SCHEDULER_NICK = "On call";
+
+function wordHandOver(room: Room, message: Message, person: string) {
+  if (message.nick === SCHEDULER_NICK) return person ? t.isOnCall(formatNames([person])) : t.nobodyOnCall;
+  const author = formatNames([labelOf(room.authorOf(message))]);
+  if (!person) return t.endedOnCall(author);
+  return person === message.nick ? t.tookOver(author) : t.handedOver(author, formatNames([person]));
+}
+
 export function Notice({ room, message }: { room: Room; message: Message }) {
   const { client, showDialog } = useShell();
   const { directory } = client;
-  const { kind, jid, nick, text, notice = "", writtenAt } = message;
+  const { kind, jid, nick, text, notice = "", onCall, writtenAt } = message;
   const at = writtenAt ?? message.at;
+  const time = <time title={formatMoment(at)}>{formatTime(at)}</time>;
+  if (onCall !== undefined) {
+    return (
+      <p class="notice hand-over" data-id={message.id}>
+        <Icon name="bell" />
+        {wordHandOver(room, message, onCall)} {time}
+      </p>
+    );
+  }
   const { headline, details } =
     kind === "topic"
       ? { headline: t.topicSet(labelOf(directory.person(jid, nick)), text), details: [] }
@@ -28,7 +47,7 @@ export function Notice({ room, message }: { room: Room; message: Message }) {
   const line = (
     <>
       <Icon name={isGood ? "check" : "info"} />
-      <StyledLine text={headline} tabIndex={-1} /> <time title={formatMoment(at)}>{formatTime(at)}</time>
+      <StyledLine text={headline} tabIndex={-1} /> {time}
       {notice === "outsiders" && room.mayInvite && (
         <button onClick={() => showDialog(<Invite room={room} name={message.facts?.[0]?.user} />)}>{t.invite}</button>
       )}

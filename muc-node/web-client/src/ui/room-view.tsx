@@ -14,6 +14,7 @@ import { useFollowedPeople } from "./follow-people";
 import { Header } from "./header";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
+import { OnCallFact, PagingWarning } from "./on-call";
 import { Report } from "./report";
 import { StyledLine } from "./styled";
 import { Transcript } from "./transcript";
@@ -48,6 +49,7 @@ function Facts({ room }: { room: Room }) {
     : [];
   return (
     <p class="facts">
+      <OnCallFact room={room} />
       {sites.length > 0 && <span title={t.sharedHint}>{t.sharedWith}</span>}
       {sites.slice(0, MAX_HEADER_SITES).map((site) => (
         <SiteFact key={site.domain} room={room} site={site} />
@@ -91,6 +93,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
     if (!ready) return;
     if (room.partner) return void blocklist.refresh();
     if (room.isInfoStale) void room.refreshInfo();
+    void room.alerts.refresh();
     void room.refreshSites();
     const timer = setInterval(() => document.hidden || void room.refreshSites(), SITES_INTERVAL_MS);
     return () => clearInterval(timer);
@@ -139,6 +142,7 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
           </button>
         </Header>
         {partner ? <ConversationFacts room={room} /> : <Facts room={room} />}
+        <PagingWarning room={room} />
         <AlertPanel room={room} />
         <Transcript room={room} linked={linked} onIntent={setIntent} />
         <Report place={room.jid} />

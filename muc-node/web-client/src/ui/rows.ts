@@ -1,6 +1,7 @@
 // Decides where a transcript has dividers, and which messages share a heading.
 import type { Message } from "../state/transcript";
 import { isSameDay } from "../text/format";
+import { isEvent } from "../xmpp/entry";
 
 const GROUP_INTERVAL_MS = 5 * 60_000;
 
@@ -20,7 +21,7 @@ export interface Row {
 const writtenAt = (message: Message) => message.writtenAt ?? message.at;
 
 function continues(previous: Message, message: Message) {
-  if (previous.kind !== "text" || message.reply) return false;
+  if (previous.kind !== "text" || isEvent(previous) || message.reply) return false;
   if ([previous, message].some(({ urgent, scope }) => urgent || scope)) return false;
   // The heading makes room for the actions, which would cover a file's buttons.
   if (previous.files || message.files) return false;

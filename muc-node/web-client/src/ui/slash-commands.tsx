@@ -5,7 +5,7 @@ import type { Room } from "../state/room";
 import { endsMembership, findOccupant, findTarget } from "../state/target";
 import { t } from "../text/catalogue";
 import { foldAddress } from "../text/words";
-import { setRights, setTopic } from "../xmpp/administration";
+import { handOver, setRights, setTopic } from "../xmpp/administration";
 import { locateRoom } from "../xmpp/discovery";
 import { Help } from "./dialogs/help";
 import { Invite } from "./dialogs/invite";
@@ -20,6 +20,7 @@ import {
   ReserveName,
 } from "./dialogs/room-actions";
 import type { Shell } from "./hooks";
+import { OnCallDialog } from "./on-call";
 
 interface Call extends Shell {
   room: Room;
@@ -72,6 +73,12 @@ async function msg(call: Call) {
   await openConversation(call.client, jid, text);
 }
 
+function onCall({ client, showDialog, room, rest }: Call) {
+  if (!rest) return showDialog(<OnCallDialog room={room} />);
+  const chosen = room.mentions.leading(rest);
+  return handOver(client.link, room.jid, chosen && !chosen.rest ? `@${chosen.jid ?? chosen.nick}` : rest);
+}
+
 function retract({ showDialog, room }: Call) {
   if (!room.lastOwnMessage) throw new Error(t.messageGone);
   showDialog(<DeleteMessage room={room} message={room.lastOwnMessage} />);
@@ -101,6 +108,7 @@ const COMMANDS = new Map<string, (call: Call) => unknown>([
   ["msg", msg],
   ["mute", setRole("visitor")],
   ["nick", ({ showDialog, room, rest }) => (rest ? room.rename(rest) : showDialog(<ChangeNickname room={room} />))],
+  ["oncall", onCall],
   ["op", setRole("moderator")],
   ["owner", setAffiliation("owner")],
   ["register", ({ showDialog, room }) => showDialog(<ReserveName room={room} />)],

@@ -7,6 +7,7 @@ import { isRemote } from "../state/people";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { formatDay, formatTime } from "../text/format";
+import { isEvent } from "../xmpp/entry";
 import { Avatar } from "./avatar";
 import type { Intent } from "./composer";
 import { Invite } from "./dialogs/invite";
@@ -114,7 +115,7 @@ export function Transcript({
                 {t.arrivedLate(backlog, formatTime(message.at))}
               </p>
             )}
-            {message.kind === "notice" || message.kind === "topic" ? (
+            {isEvent(message) ? (
               <Notice room={room} message={message} />
             ) : (
               <RoomMessage

@@ -41,6 +41,14 @@ export const submitForm = (link: Link, room: string, xmlns: string, values: Valu
 export const setTopic = (link: Link, room: string, topic: string) =>
   sendChecked(link, room, xml("message", { type: "groupchat", to: room, id: newId() }, xml("subject", {}, topic)));
 
+/** `name` is `me`, `nobody` or `@NAME`. */
+export const handOver = (link: Link, room: string, name: string) =>
+  sendChecked(
+    link,
+    room,
+    xml("message", { type: "groupchat", to: room, id: newId() }, xml("on-call", { xmlns: ns.ALERTS, name })),
+  );
+
 export const invite = (link: Link, room: string, to: string) =>
   sendChecked(
     link,

@@ -31,6 +31,9 @@ function parseRow(alert: Element) {
     sites: alert.getChildren("site").map((site) => withoutOverrides(site.getText())),
     acknowledgedBy: by.map((person) => attr(person, "nick")),
     hasOwnAcknowledgement: by.some((person) => isTrue(attr(person, "own"))),
+    /** The first of the people whom a page has reached. */
+    paged: alert.getChildren("paged").map((person) => attr(person, "nick")),
+    pagedCount: Number(attr(alert, "paged")),
     closedBy: attr(alert.getChild("closed"), "nick"),
   };
 }
@@ -41,6 +44,7 @@ export const hasEnded = ({ state }: AlertRow) => state === "resolved" || state =
 
 export function parseListing(result?: Element) {
   const count = (name: string) => Number(attr(result, name));
+  const onCall = result?.getChild("on-call");
   return {
     paging: count("paging"),
     acknowledged: count("acknowledged"),
@@ -50,6 +54,13 @@ export function parseListing(result?: Element) {
     ended: count("ended"),
     /** The scopes that together cover the alerts of all webhooks. */
     all: attr(result, "all").split(" ").filter(Boolean),
+    onCall: onCall && {
+      nick: attr(onCall, "nick"),
+      isOwn: isTrue(attr(onCall, "own")),
+      isPageable: attr(onCall, "pageable") !== "false",
+    },
+    /** The number of people whom the room can page, if it has a webhook that pages. */
+    pageable: attr(result, "pageable") ? count("pageable") : undefined,
     /** The most pressing first. */
     rows: result?.getChildren("alert").map(parseRow) ?? [],
   };

@@ -71,6 +71,8 @@ export interface Entry {
   isCard?: true;
   /** The entry can have changed the room's set of alerts. */
   changesAlerts?: true;
+  /** The message is a hand-over to the person with this name. Empty if nobody is on call. */
+  onCall?: string;
   /** The sender has turned styling off (XEP-0393). */
   unstyled?: true;
   /** The hint of a message whose text and files are hidden until the reader asks for them (XEP-0382). It may be empty. */
@@ -88,6 +90,9 @@ export const isUrgentMessage = ({ urgent, firing }: Entry) => !!urgent && !firin
 
 /** People acknowledge such a message as a whole. Without a scope, the room knows nothing of a message's alerts. */
 export const isPage = ({ urgent, firing, scope, isCard }: Entry) => !!urgent && !isCard && (!firing || !!scope);
+
+/** Such an entry appears as one line, and has no actions. */
+export const isEvent = ({ kind, onCall }: Entry) => kind === "notice" || kind === "topic" || onCall !== undefined;
 
 export const delayOf = (element: Element | undefined) =>
   Date.parse(attr(element?.getChild("delay", ns.DELAY), "stamp")) || undefined;
@@ -152,6 +157,7 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
   const files = parseAttachments(message);
   const content = splitReply(message, text);
   const firing = message.getChild("firing", ns.ALERTS);
+  const handOver = message.getChild("on-call", ns.ALERTS);
   const scope = attr(firing, "scope") || attr(message.getChild("urgent", ns.ALERTS), "id");
   return {
     kind: target ? "correction" : "text",
@@ -160,6 +166,7 @@ function parseContent(message: Element, nick: string): Pick<Entry, "kind"> & Par
     ...(isUrgent(message) && { urgent: true }),
     ...(firing && { firing: true }),
     ...(scope && { scope }),
+    ...(handOver && { onCall: attr(handOver, "nick") }),
     ...(attr(firing, "scope") && { isCard: true }),
     ...(message.getChild("unstyled", ns.STYLING) && { unstyled: true }),
     ...(message.getChild("spoiler", ns.SPOILER) && { spoiler: childText(message, "spoiler").trim() }),

@@ -39,6 +39,7 @@ stories! {
         storm_is_acknowledged_at_once,
         person_outside_the_room_follows,
         acknowledgement_outlasts_an_outage,
+        header_shows_who_is_on_call,
     }
     conversations {
         waits_in_the_room_list,

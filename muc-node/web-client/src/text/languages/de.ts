@@ -419,6 +419,25 @@ export default {
   closeAlertHint:
     "Das Schließen beendet die Alarmierung für alle und lässt sich nicht rückgängig machen. Schließen Sie einen Alarm, dessen Ende nicht gemeldet wird, etwa weil er stummgeschaltet ist.",
   closedBy: (person) => `Geschlossen von ${person}`,
+  paged: (people) => `Alarmiert: ${people}`,
+  nobodyPaged: "Niemand wurde alarmiert",
+
+  onCall: "Bereitschaft",
+  onCallHint: "Ein Alarm, der niemanden nennt, erreicht zuerst diese Person und nach fünf Minuten den ganzen Raum.",
+  isOnCall: (person) => `${person} hat Bereitschaft`,
+  youAreOnCall: "Sie haben Bereitschaft",
+  nobodyOnCall: "Niemand hat Bereitschaft",
+  takeOver: "Übernehmen",
+  handOver: "Übergeben",
+  endOnCall: "Bereitschaft beenden",
+  tookOver: (person) => `${person} hat die Bereitschaft übernommen`,
+  handedOver: (author, person) => `${author} hat die Bereitschaft an ${person} übergeben`,
+  endedOnCall: (author) => `${author} hat die Bereitschaft beendet`,
+  nobodyPageable: "Die Alarme dieses Raums erreichen niemanden.",
+  youAreNotPageable: "Sie haben Bereitschaft, können aber nicht alarmiert werden.",
+  notPageable: (person) =>
+    `${person} hat Bereitschaft, kann aber nicht alarmiert werden. Alarme gehen an den ganzen Raum.`,
+  setUpPages: "Telefon einrichten",
 
   search: "Suchen",
   searchMessages: "Nachrichten suchen",
@@ -553,6 +572,7 @@ export default {
     "/away /back": "Ihre Verfügbarkeit ändern",
     "/join /leave": "Raum betreten oder verlassen",
     "/invite": "Person einladen",
+    "/oncall": "Bereitschaft übergeben: @Name, me oder nobody",
     "/topic": "Thema ändern",
     "/nick /register": "Ihren Namen ändern oder reservieren",
     "/mute /voice": "Schreiben verbieten oder erlauben",

@@ -411,6 +411,25 @@ export default {
   closeAlertHint:
     "Al cerrar, nadie recibe más avisos, y no se puede deshacer. Cierra una alerta cuyo fin no se vaya a notificar, por ejemplo porque está silenciada.",
   closedBy: (person) => `Cerrada por ${person}`,
+  paged: (people) => `Aviso enviado a ${people}`,
+  nobodyPaged: "No se avisó a nadie",
+
+  onCall: "Guardia",
+  onCallHint: "Una alerta que no nombra a nadie avisa primero a esta persona, y a toda la sala a los cinco minutos.",
+  isOnCall: (person) => `${person} está de guardia`,
+  youAreOnCall: "Estás de guardia",
+  nobodyOnCall: "Nadie está de guardia",
+  takeOver: "Asumir la guardia",
+  handOver: "Traspasar",
+  endOnCall: "Terminar la guardia",
+  tookOver: (person) => `${person} asumió la guardia`,
+  handedOver: (author, person) => `${author} puso de guardia a ${person}`,
+  endedOnCall: (author) => `${author} terminó la guardia`,
+  nobodyPageable: "Las alertas de esta sala no pueden avisar a nadie.",
+  youAreNotPageable: "Estás de guardia, pero no puedes recibir avisos.",
+  notPageable: (person) =>
+    `${person} está de guardia, pero no puede recibir avisos. Las alertas avisan a toda la sala.`,
+  setUpPages: "Configura tu teléfono",
 
   search: "Buscar",
   searchMessages: "Buscar mensajes",
@@ -544,6 +563,7 @@ export default {
     "/away /back": "Cambiar tu disponibilidad",
     "/join /leave": "Entrar en una sala o salir",
     "/invite": "Invitar a una persona",
+    "/oncall": "Poner de guardia: @nombre, me o nobody",
     "/topic": "Cambiar el tema",
     "/nick /register": "Cambiar o reservar tu nombre",
     "/mute /voice": "Prohibir o permitir escribir",

@@ -417,6 +417,25 @@ export default {
   closeAlertHint:
     "La fermeture arrête les notifications pour tout le monde, et ne peut pas être annulée. Fermez une alerte dont la fin ne sera pas signalée, par exemple parce qu’elle est mise en sourdine.",
   closedBy: (person) => `Fermée par ${person}`,
+  paged: (people) => `Envoyée à ${people}`,
+  nobodyPaged: "Personne n’a été alerté",
+
+  onCall: "Astreinte",
+  onCallHint:
+    "Une alerte qui ne nomme personne prévient d’abord cette personne, puis tout le salon après cinq minutes.",
+  isOnCall: (person) => `${person} est d’astreinte`,
+  youAreOnCall: "Vous êtes d’astreinte",
+  nobodyOnCall: "Personne n’est d’astreinte",
+  takeOver: "Prendre l’astreinte",
+  handOver: "Passer le relais",
+  endOnCall: "Terminer l’astreinte",
+  tookOver: (person) => `${person} a pris l’astreinte`,
+  handedOver: (author, person) => `${author} a confié l’astreinte à ${person}`,
+  endedOnCall: (author) => `${author} a terminé l’astreinte`,
+  nobodyPageable: "Les alertes de ce salon ne peuvent joindre personne.",
+  youAreNotPageable: "Vous êtes d’astreinte, mais les alertes ne peuvent pas vous joindre.",
+  notPageable: (person) => `${person} est d’astreinte, mais injoignable. Les alertes préviennent tout le salon.`,
+  setUpPages: "Configurer votre téléphone",
 
   search: "Rechercher",
   searchMessages: "Rechercher des messages",
@@ -551,6 +570,7 @@ export default {
     "/away /back": "Changer votre disponibilité",
     "/join /leave": "Rejoindre ou quitter un salon",
     "/invite": "Inviter une personne",
+    "/oncall": "Confier l’astreinte : @nom, me ou nobody",
     "/topic": "Changer le sujet",
     "/nick /register": "Changer ou réserver votre nom",
     "/mute /voice": "Interdire ou permettre d’écrire",
