@@ -7,6 +7,7 @@ mod log_entry;
 pub mod loopback;
 pub mod memory;
 pub mod node;
+pub mod on_call;
 pub mod peers;
 pub mod pki;
 pub mod poll;

@@ -162,6 +162,17 @@ impl WebLogin {
         &self.cookie
     }
 
+    /// Turns ntfy on at the account page, and returns the topic that the page shows.
+    pub async fn create_ntfy_topic(&self) -> Result<String> {
+        let url = format!("{}/account", self.origin);
+        let form = ("Content-Type", "application/x-www-form-urlencoded");
+        let headers = [("Origin", &*self.origin), ("Cookie", &self.cookie), form];
+        request_at(self.addr, "POST", &url, &headers, b"ntfy=on").await?;
+        let page = request_at(self.addr, "GET", &url, &headers, &[]).await?.text();
+        let topic = page.split_once("id=\"ntfy-topic\">").and_then(|(_, rest)| rest.split('<').next());
+        Ok(topic.with_context(|| format!("the account page has no topic: {page}"))?.to_owned())
+    }
+
     /// Requests this site's copy of the file at `url`, which may be another site's. It does not wait for the file.
     pub async fn request(&self, method: &str, url: &str) -> Result<Response> {
         let headers = [("Origin", &*self.origin), ("Cookie", &self.cookie), ("Accept", "text/html")];

@@ -1,6 +1,6 @@
 //! What the users of a site do.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 
 use super::Site;
 use crate::direct::files::{Response, WebLogin, request_at};
@@ -32,14 +32,7 @@ impl Site {
 
     /// Turns ntfy on at the account page, and returns the topic that the page shows.
     pub async fn create_ntfy_topic(&self, name: &str) -> Result<String> {
-        let login = self.web_login(name).await?;
-        let origin = self.url("");
-        let headers =
-            [("Origin", &*origin), ("Cookie", login.cookie()), ("Content-Type", "application/x-www-form-urlencoded")];
-        self.request("POST", "/account", &headers, b"ntfy=on").await?;
-        let page = self.request("GET", "/account", &headers, &[]).await?.text();
-        let topic = page.split_once("id=\"ntfy-topic\">").and_then(|(_, rest)| rest.split('<').next());
-        Ok(topic.with_context(|| format!("the account page has no topic: {page}"))?.to_owned())
+        self.web_login(name).await?.create_ntfy_topic().await
     }
 
     /// Sends an HTTP request to this site.
