@@ -27,7 +27,7 @@ const DEMO_TIMEOUT: Duration = Duration::from_mins(2);
 const CLUSTER_DEMO_TIMEOUT: Duration = Duration::from_mins(10);
 
 /// Alice and Hamlet chat in a room that is federated between two sites, through a network outage and a node crash. With
-/// `--cluster`, a team's incident room survives the loss of one of three Kubernetes clusters instead.
+/// `--cluster`, a team stays on call through the loss of one of three Kubernetes clusters instead.
 ///
 /// All processes use free loopback ports, and are cleaned up when the demo exits for any reason.
 #[derive(Debug, Parser)]

@@ -53,7 +53,7 @@ impl Site {
         format!("{ROOM_NAME}@{}", self.room_domain())
     }
 
-    fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!("http://{}", self.http.addr())
     }
 
@@ -62,7 +62,7 @@ impl Site {
     }
 
     /// The platform team's objects for this one of `sites`. `control_ca` has issued for [`CONTROL_HOST`].
-    pub fn manifests(&self, sites: &[Self], sites_ca: &Ca, control_ca: &Ca) -> Result<String> {
+    pub fn manifests(&self, sites: &[Self], sites_ca: &Ca, control_ca: &Ca, ntfy_url: &str) -> Result<String> {
         let secret = |name: &str, data: Value| json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data});
         let control_file =
             |extension: &str| read_to_string(control_ca.dir().join(format!("{CONTROL_HOST}.{extension}")));
@@ -74,12 +74,14 @@ impl Site {
             "apiVersion": "warren.chat/v1", "kind": "MucService", "metadata": {"name": "chat"},
             "spec": {
                 "domain": self.room_domain(),
+                "displayName": self.name,
                 "homeDomains": [self.user_domain()],
                 "transport": {"s2s": {}},
                 "tls": {"secretName": "control"},
                 "clients": {
                     "domain": self.user_domain(), "publicUrl": self.url(), "requireTls": false,
                     "accountsSecretRef": {"name": "accounts", "key": "accounts"},
+                    "notifications": {"ntfy": {"url": ntfy_url, "includeText": true}},
                 },
                 "equalSites": {"caSecretRef": {"name": "sites-ca", "key": "ca.crt"}, "sites": list},
                 "allowedRooms": {"tenants": [{"namespace": TEAM_NAMESPACE, "equalSites": true}]},

@@ -1,5 +1,5 @@
-//! The cluster scenario (`make cluster-demo`): three clusters declare the same incident room. One of them is lost with
-//! its data, and returns from its manifests.
+//! The cluster scenario (`make cluster-demo`): three clusters declare the same incident room. The one on which the
+//! person on call has subscribed is lost with its data, and returns from its manifests. She is paged throughout.
 
 mod manifests;
 mod person;
@@ -8,10 +8,12 @@ mod processes;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::json;
-use tokio::time::{Instant, sleep};
-use warren_testkit::direct::files::request;
+use tokio::time::{Instant, sleep, timeout};
+use warren_cluster::eventually_slow;
+use warren_testkit::direct::files::WebLogin;
+use warren_testkit::on_call::{post_alert, press_button};
 use warren_testkit::peers::{Ca, Dns, RunDir};
+use warren_testkit::real::ntfy::{Ntfy, Subscriber};
 
 use crate::transcript::{Transcript, print_line};
 use manifests::{PASSWORD, PEOPLE, ROOM, Site};
@@ -24,6 +26,7 @@ const WEST: usize = 1;
 const NORTH: usize = 2;
 /// The time allowed for an empty site to fetch the archive. It allows for a busy machine.
 const RECOVERY_TIMEOUT: Duration = Duration::from_mins(1);
+const PAGE_TIMEOUT: Duration = Duration::from_mins(2);
 const ARCHIVE_POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 pub struct Scenario {
@@ -36,6 +39,7 @@ pub struct Scenario {
     ca: Ca,
     /// Keeps the nodes from asking the machine's DNS server.
     dns: Dns,
+    ntfy: Ntfy,
     _dir: RunDir,
 }
 
@@ -55,6 +59,7 @@ impl Scenario {
             messages: Vec::new(),
             ca,
             dns: Dns::start().await?,
+            ntfy: Ntfy::start().await?,
             _dir: dir,
         };
         let Err(error) = scenario.run().await else { return Ok(scenario) };
@@ -82,6 +87,7 @@ impl Scenario {
         let mut alice = self.join(EAST).await?;
         let mut bob = self.join(WEST).await?;
         let mut carol = self.join(NORTH).await?;
+        let mut phone = self.go_on_call(&mut alice).await?;
         self.say(&mut alice, "I am rolling out the new storage driver in east.", [&mut bob, &mut carol]).await?;
         self.say(&mut bob, "West looks fine.", [&mut alice, &mut carol]).await?;
         self.say(&mut carol, "So does north.", [&mut alice, &mut bob]).await?;
@@ -95,7 +101,7 @@ impl Scenario {
         self.say(&mut carol, "Yes, north is still here.", [&mut bob]).await?;
         self.transcript.narrate(&format!("West and north hear each other again {:.1?} after the loss", lost.elapsed()));
         self.show_room(WEST, "1/2").await?;
-        self.page(&mut bob, &mut carol).await?;
+        self.answer_page(&mut phone, "east is silent").await?;
 
         self.transcript.narrate("RETURN: a new, empty cluster gets the manifests of east, and nothing else");
         frozen_node.kill9().await?;
@@ -107,6 +113,12 @@ impl Scenario {
         self.wait_for_archive(&mut alice).await?;
         self.transcript.narrate(&format!("East has the room's archive {:.1?} after kubectl apply", applied.elapsed()));
         self.say(&mut alice, "East is back, and I have read everything.", [&mut bob, &mut carol]).await?;
+        self.expect_alerts(&[]).await?;
+        self.transcript.narrate("The heartbeat of east has ended the alert. Now its Alertmanager reports a full disk");
+        post_alert(&self.clusters[EAST].webhook_url().await?, "DiskFull", "critical", "db-1 has 2 % left").await?;
+        self.answer_page(&mut phone, "DiskFull").await?;
+        self.transcript.narrate("The team fetches the timeline from the rebuilt site");
+        print_indented(&self.clusters[EAST].room_api().await?.get("timeline?format=markdown").await?);
 
         for (site, mut person) in [alice, bob, carol].into_iter().enumerate() {
             self.clusters[site].wait_for_room("2/2").await?;
@@ -127,7 +139,7 @@ impl Scenario {
         }
         self.transcript.narrate("Applying the same room to each cluster");
         print_indented(ROOM);
-        for cluster in &self.clusters {
+        for cluster in &mut self.clusters {
             cluster.apply_room().await?;
         }
         for site in [EAST, WEST, NORTH] {
@@ -137,7 +149,8 @@ impl Scenario {
     }
 
     async fn start_cluster(&mut self, site: usize) -> Result<()> {
-        let cluster = Cluster::start(&self.sites[site], &self.sites, &self.ca, self.dns.addr()).await?;
+        let cluster =
+            Cluster::start(&self.sites[site], &self.sites, &self.ca, self.dns.addr(), &self.ntfy.url()).await?;
         self.transcript.narrate(&format!("The cluster {} runs, and has the list of equal sites", cluster.name));
         self.clusters.insert(site, cluster);
         Ok(())
@@ -177,29 +190,39 @@ impl Scenario {
         Ok(())
     }
 
-    /// Posts an alert to west, and acknowledges it on north.
-    async fn page(&mut self, on_west: &mut Person, on_north: &mut Person) -> Result<()> {
-        self.transcript.narrate("Posting an Alertmanager notification to the room's webhook on west");
-        let notification = json!({"commonLabels": {"alertname": "ClusterDown", "severity": "critical"}, "alerts": [{
-            "status": "firing",
-            "labels": {"alertname": "ClusterDown", "severity": "critical"},
-            "annotations": {"summary": "The cluster east is unreachable"},
-            "fingerprint": "5f2a9c0d41e7b386",
-            "startsAt": "2026-01-01T00:00:00Z",
-        }]});
-        let url = self.cluster(WEST)?.webhook_url().await?;
-        let headers = [("Content-Type", "application/json")];
-        let response = request("POST", &url, &headers, notification.to_string().as_bytes()).await?;
-        ensure!(response.status == 200, "the webhook has responded with {}: {}", response.status, response.text());
+    /// Returns the phone of Alice, who subscribes on east alone.
+    async fn go_on_call(&self, alice: &mut Person) -> Result<Subscriber> {
+        let east = &self.sites[EAST];
+        let login = WebLogin::start(east.http.addr(), &east.url(), alice.name, PASSWORD).await?;
+        let phone = self.ntfy.subscribe(&login.create_ntfy_topic().await?).await?;
+        self.transcript.narrate("Alice subscribes her phone to ntfy, only on east");
+        alice.send("/oncall me").await?;
+        self.transcript.line(&format!("{} on {}: /oncall me", alice.name, alice.site));
+        for cluster in &self.clusters {
+            cluster.wait_until_pageable(1).await?;
+        }
+        self.transcript.narrate("Each site has its cluster's heartbeat, and can page her");
+        Ok(phone)
+    }
 
-        let posted = on_west.expect_alert().await?;
-        let relayed = on_north.expect_alert().await?;
-        let text = relayed.text.replace('\n', " ");
-        self.transcript.line(&format!("{} on north receives an urgent alert: {text}", on_north.name));
-        on_north.acknowledge(&relayed).await?;
-        on_west.expect_acknowledgement(&posted, on_north.name).await?;
-        self.transcript.line(&format!("{} on west sees that {} has acknowledged it", on_west.name, on_north.name));
-        self.messages.push(posted.text);
+    /// Waits for the page of `alert`, and presses its button.
+    async fn answer_page(&self, phone: &mut Subscriber, alert: &str) -> Result<()> {
+        let page = timeout(PAGE_TIMEOUT, phone.next_page()).await.context("the phone does not ring")??;
+        ensure!(page.title.starts_with(alert), "the page should be for {alert}: {page:?}");
+        self.transcript.narrate("Her phone rings");
+        print_indented(&format!("{}\n{}\n[ Acknowledge ]", page.title, page.text));
+        press_button(&page).await?;
+        self.expect_alerts(&["acknowledged"]).await?;
+        self.transcript.narrate("She presses the button, and no site pages any more");
+        Ok(())
+    }
+
+    /// Waits until the open alerts of each running site have these states.
+    async fn expect_alerts(&self, states: &[&str]) -> Result<()> {
+        for cluster in &self.clusters {
+            let api = cluster.room_api().await?;
+            eventually_slow("the site lists its alerts", async || api.check_states(states).await).await?;
+        }
         Ok(())
     }
 

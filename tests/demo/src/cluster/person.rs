@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use minidom::Element;
 use warren_cluster::eventually;
 use warren_testkit::direct::{Connector, DirectClient, read_archive};
@@ -10,7 +10,6 @@ use warren_testkit::peers::{body_of, notice_type};
 
 use super::manifests::{PASSWORD, Site};
 
-const REACTIONS: &str = "urn:xmpp:reactions:0";
 /// The type of the notice that messages may be missing.
 const GAP_NOTICE: &str = "gap";
 
@@ -21,12 +20,6 @@ pub struct Person {
     client: DirectClient,
     /// The stanzas that arrived while the client read the archive.
     unread: Vec<Element>,
-}
-
-/// An urgent alert, as one person has received it.
-pub struct Alert {
-    pub text: String,
-    stanza_id: String,
 }
 
 impl Person {
@@ -49,34 +42,6 @@ impl Person {
 
     pub async fn expect_message(&mut self, text: &str) -> Result<()> {
         self.client.expect_body(text).await.map(drop)
-    }
-
-    pub async fn expect_alert(&mut self) -> Result<Alert> {
-        let message = self.client.expect("an alert", |it| it.has_child("firing", "urn:warren:alerts:0")).await?;
-        let headers = message.get_child("headers", "http://jabber.org/protocol/shim");
-        let is_urgent = headers.into_iter().flat_map(Element::children).any(|it| it.attr("name") == Some("Urgency"));
-        ensure!(is_urgent, "the alert does not page {}: {}", self.name, String::from(&message));
-        let stanza_id = message.get_child("stanza-id", "urn:xmpp:sid:0").and_then(|it| it.attr("id"));
-        Ok(Alert {
-            text: body_of(&message).context("the alert has no text")?,
-            stanza_id: stanza_id.context("the alert has no stanza id")?.to_owned(),
-        })
-    }
-
-    /// Sends the reaction with which the web client acknowledges.
-    pub async fn acknowledge(&mut self, alert: &Alert) -> Result<()> {
-        let reactions =
-            format!("<reactions xmlns='{REACTIONS}' id='{}'><reaction>✅</reaction></reactions>", alert.stanza_id);
-        self.client.send(&format!("<message to='{}' type='groupchat' id='ack'>{reactions}</message>", self.room)).await
-    }
-
-    pub async fn expect_acknowledgement(&mut self, alert: &Alert, by: &str) -> Result<()> {
-        let sender = format!("{}/{by}", self.room);
-        let is_acknowledgement = |stanza: &Element| {
-            let target = stanza.get_child("reactions", REACTIONS).and_then(|it| it.attr("id"));
-            stanza.attr("from") == Some(&sender) && target == Some(&alert.stanza_id)
-        };
-        self.client.expect("the acknowledgement", is_acknowledgement).await.map(drop)
     }
 
     /// The texts in the room's archive on this person's site.

@@ -8,6 +8,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use warren_cluster::{ApiServer, Kubectl, definitions, eventually_slow};
 use warren_testkit::node::{self, NodeProcess, Serve, sqlite};
+use warren_testkit::on_call::{RoomApi, Watchdog};
 use warren_testkit::peers::{Ca, Child};
 
 use super::manifests::{CONTROL_HOST, ROOM, ROOM_NAME, SERVICE_NAMESPACE, Site, TEAM_NAMESPACE};
@@ -21,6 +22,8 @@ const STATUS_TIMEOUT: &str = "--timeout=55s";
 pub struct Cluster {
     pub name: &'static str,
     kubectl: Kubectl,
+    /// Stands in for Prometheus and Alertmanager.
+    watchdog: Option<Watchdog>,
     operator: Child,
     node: NodeProcess,
     // Declared last, because its directory holds the node's store.
@@ -29,7 +32,7 @@ pub struct Cluster {
 
 impl Cluster {
     /// Starts an empty cluster for one of `sites`, and applies the platform team's manifests.
-    pub async fn start(site: &Site, sites: &[Site], sites_ca: &Ca, dns: SocketAddr) -> Result<Self> {
+    pub async fn start(site: &Site, sites: &[Site], sites_ca: &Ca, dns: SocketAddr, ntfy_url: &str) -> Result<Self> {
         let api = ApiServer::start().await?;
         let kubectl = api.kubectl(api.admin());
         definitions::install(&kubectl).await?;
@@ -41,13 +44,16 @@ impl Cluster {
         control_ca.issue(&[CONTROL_HOST])?;
         let node = start_node(site, api.dir(), sites_ca, &control_ca, dns)?;
         let operator = start_operator(&api)?;
-        let manifests = site.manifests(sites, sites_ca, &control_ca)?;
+        let manifests = site.manifests(sites, sites_ca, &control_ca, ntfy_url)?;
         kubectl.run_with(&["apply", "-n", SERVICE_NAMESPACE, "-f", "-"], &manifests).await?;
-        Ok(Self { name: site.name, kubectl, operator, node, api })
+        Ok(Self { name: site.name, kubectl, watchdog: None, operator, node, api })
     }
 
-    pub async fn apply_room(&self) -> Result<()> {
-        self.kubectl.run_with(&["apply", "-f", "-"], ROOM).await.map(drop)
+    /// Also starts the heartbeat.
+    pub async fn apply_room(&mut self) -> Result<()> {
+        self.kubectl.run_with(&["apply", "-f", "-"], ROOM).await?;
+        self.watchdog = Some(Watchdog::start(self.webhook_url().await?));
+        Ok(())
     }
 
     /// Waits until the room is ready and its column PEERS shows `peers`. Returns the table of `kubectl get`.
@@ -72,10 +78,29 @@ impl Cluster {
         .await
     }
 
-    /// The webhook's URL, from the Secret that the operator has generated.
+    /// Waits until the room's status has the number of people whom it can page, and the heartbeat has arrived.
+    pub async fn wait_until_pageable(&self, people: usize) -> Result<()> {
+        for condition in [format!("--for=jsonpath={{.status.pageable}}={people}").as_str(), "--for=condition=Paging"] {
+            let wait = ["wait", condition, STATUS_TIMEOUT, "federatedroom", ROOM_NAME, "-n", TEAM_NAMESPACE];
+            self.kubectl.run(&wait).await.with_context(|| format!("on {}", self.name))?;
+        }
+        Ok(())
+    }
+
     pub async fn webhook_url(&self) -> Result<String> {
-        let secret = format!("secret/{ROOM_NAME}-webhook-alerts");
-        self.kubectl.run(&["get", &secret, "-n", TEAM_NAMESPACE, "--template={{.data.url | base64decode}}"]).await
+        self.read_secret("webhook-alerts", "url").await
+    }
+
+    pub async fn room_api(&self) -> Result<RoomApi> {
+        Ok(RoomApi { url: self.read_secret("api", "url").await?, token: self.read_secret("api", "token").await? })
+    }
+
+    /// Waits for a Secret that the operator generates for the room, and reads one key.
+    async fn read_secret(&self, suffix: &str, key: &str) -> Result<String> {
+        let secret = format!("secret/{ROOM_NAME}-{suffix}");
+        let template = format!("--template={{{{.data.{key} | base64decode}}}}");
+        let get = ["get", &secret, "-n", TEAM_NAMESPACE, &template];
+        eventually_slow(&format!("{} has {secret}", self.name), async || self.kubectl.run(&get).await).await
     }
 
     /// The kubeconfig file of the cluster's administrator.

@@ -6,6 +6,7 @@ spec:
   title: Incidents
   config: {membersOnly: true, anonymity: NonAnonymous}
   groups: [{name: sre, affiliation: Member}]
-  webhooks:
-  - {name: alerts, nick: Alertmanager, generateSecret: true, urgentSeverities: [critical]}
   federation: {equalSites: true}
+  api: {generateSecret: true}
+  webhooks:
+  - {name: alerts, nick: Alertmanager, generateSecret: true, urgentSeverities: [critical], heartbeat: {}}
