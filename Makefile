@@ -74,7 +74,7 @@ demo:            ## Demos: Run two sites on Prosody and ejabberd through an outa
 	$(BUILD)
 	@$(OUT)/warren-demo $(if $(STAY),--stay)
 
-cluster-demo: cluster-tools ## Demos: Run an incident room on three clusters, lose one and rebuild it (STAY=1 keeps them running)
+cluster-demo: cluster-tools ## Demos: Page a team from three clusters, lose one and rebuild it (STAY=1 keeps them running)
 	$(BUILD)
 	@$(OUT)/warren-demo --cluster $(if $(STAY),--stay)
 
@@ -226,7 +226,7 @@ endif
 bench-alerts: sites-bench-build ## Benchmarks: Measure a storm of alerts, the delay of a page, a node's rate and memory, and an outage of ntfy (needs micromamba; ONLY=alerts-storm, alerts-delay, alerts-rate, alerts-memory or alerts-outage)
 	ulimit -n "$$(ulimit -Hn)" && $(OUT)/warren-bench $(or $(ONLY),alerts)
 
-bench-equal-sites: sites-bench-build ## Benchmarks: Measure the failover of three equal sites, the return of an empty one with MESSAGES messages (100000), and needless failovers in MINUTES minutes (10) (as root; ONLY=equal-failover, equal-return or equal-lossy)
+bench-equal-sites: sites-bench-build ## Benchmarks: Measure three equal sites: a failover, the return of an empty site with MESSAGES messages (100000), the page for a lost site, its button, and needless failovers and alerts in MINUTES minutes (10) (as root; ONLY=equal-failover, equal-return, equal-silence, equal-button or equal-lossy)
 	@./tests/install-servers iproute2
 	$(OUT)/warren-bench $(or $(ONLY),equal-sites)
 

@@ -2,6 +2,7 @@
 
 mod company;
 mod lossy;
+mod pager;
 mod site;
 
 use std::time::Duration;
@@ -17,7 +18,9 @@ const ALL: &str = "equal-sites";
 const FAILOVER: &str = "equal-failover";
 const RETURN: &str = "equal-return";
 const LOSSY: &str = "equal-lossy";
-pub const NAMES: [&str; 4] = [ALL, FAILOVER, RETURN, LOSSY];
+const SILENCE: &str = "equal-silence";
+const BUTTON: &str = "equal-button";
+pub const NAMES: [&str; 6] = [ALL, FAILOVER, RETURN, LOSSY, SILENCE, BUTTON];
 
 const RUNS: usize = 5;
 const DEFAULT_MESSAGES: usize = 100_000;
@@ -39,6 +42,12 @@ pub fn bounds(names: &[String]) -> Result<Vec<Bound>> {
     }
     if wanted(RETURN) {
         bounds.push(runtime.block_on(measure_return(size("MESSAGES", DEFAULT_MESSAGES)?))?);
+    }
+    if wanted(SILENCE) {
+        bounds.push(runtime.block_on(pager::measure_silence())?);
+    }
+    if wanted(BUTTON) {
+        bounds.push(runtime.block_on(pager::measure_button())?);
     }
     if wanted(LOSSY) {
         bounds.extend(runtime.block_on(lossy::bounds(size("MINUTES", DEFAULT_MINUTES)?))?);

@@ -32,6 +32,7 @@ pub struct Company {
     /// The number of messages so far. Each is in the room with its number modulo [`ROOMS`].
     pub written: usize,
     users: BTreeMap<usize, User>,
+    pub lan: Lan,
     _dir: TempDir,
 }
 
@@ -66,7 +67,7 @@ impl Company {
         for site in &mut sites {
             site.start().await;
         }
-        Ok(Self { sites, links, written: 0, users: BTreeMap::new(), _dir: dir })
+        Ok(Self { sites, links, written: 0, users: BTreeMap::new(), lan, _dir: dir })
     }
 
     /// Returns when each site has a user, who has heard the others in every room.
@@ -148,7 +149,7 @@ impl Company {
     async fn restart(&mut self, limits: RateLimits) {
         self.users.clear();
         for site in &mut self.sites {
-            declare_service(site, limits);
+            declare_service(site, limits, "");
             site.kill().await;
             site.start().await;
         }

@@ -25,11 +25,12 @@ pub async fn prepare(name: &str, lan: &Lan, ca: &Ca) -> Result<Site> {
     for room in 0..ROOMS {
         site.declare_room(&format!("room{room}"), "federation: {equalSites: true}");
     }
-    declare_service(&site, RateLimits::Default);
+    declare_service(&site, RateLimits::Default, "");
     Ok(site)
 }
 
-pub fn declare_service(site: &Site, limits: RateLimits) {
+/// `clients` holds further entries of `spec.clients`.
+pub fn declare_service(site: &Site, limits: RateLimits, clients: &str) {
     let entry = |name| format!("{{name: {name}, domain: rooms.{name}.lit, address: 's2s.{name}.lit:5269'}}");
     let sites = NAMES.map(entry).join(", ");
     let domain = site.domain;
@@ -44,7 +45,7 @@ pub fn declare_service(site: &Site, limits: RateLimits) {
     let spec = format!(
         "domain: rooms.{domain}, homeDomains: [{domain}], transport: {{s2s: {{}}}}, limits: {{{limits}}}, \
          equalSites: {{caSecretRef: {{name: ca, key: pem}}, sites: [{sites}]}}, clients: {{domain: {domain}, \
-         requireTls: false, accountsSecretRef: {{name: accounts, key: all}}, limits: {{{client_limits}}}}}"
+         requireTls: false, accountsSecretRef: {{name: accounts, key: all}}, limits: {{{client_limits}}}, {clients}}}"
     );
     site.write(SERVICE_FILE, &manifest("MucService", "chat", &spec));
 }
