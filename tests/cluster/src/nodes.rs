@@ -114,6 +114,14 @@ impl Nodes {
         self.run(&["cable", node.trim_start_matches("node"), state]).await
     }
 
+    /// Runs `command` in the namespaces of a node.
+    ///
+    /// # Errors
+    /// Fails if the node does not exist, or if the command fails.
+    pub async fn exec(&self, node: &str, command: &[&str]) -> Result<()> {
+        self.run(&[&["exec", node.trim_start_matches("node")], command].concat()).await
+    }
+
     /// Imports an OCI archive on all nodes.
     ///
     /// # Errors

@@ -187,7 +187,7 @@ impl Script {
         Ok(())
     }
 
-    async fn write(&mut self, line: &str) -> Result<()> {
+    pub async fn write(&mut self, line: &str) -> Result<()> {
         Ok(self.input.write_all(format!("{line}\n").as_bytes()).await?)
     }
 }

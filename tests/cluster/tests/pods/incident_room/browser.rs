@@ -13,11 +13,17 @@ pub struct Browser {
 }
 
 impl Browser {
+    /// Has no login.
+    pub fn new(origin: &str, ca: PathBuf) -> Result<Self> {
+        Ok(Self { origin: origin.to_owned(), ca, cookies: NamedTempFile::new()? })
+    }
+
     /// Logs in to the site at `origin` through the OpenID provider.
     pub async fn log_in(origin: &str, ca: PathBuf, user: &str) -> Result<Self> {
-        let browser = Self { origin: origin.to_owned(), ca, cookies: NamedTempFile::new()? };
+        let browser = Self::new(origin, ca)?;
         let start = format!("{origin}/oidc/login");
-        let form = browser.request(&start, &["--output", "/dev/null", "--write-out", "%{url_effective}"]).await?;
+        let options = ["--output", "/dev/null", "--write-out", "%{url_effective}\n%{http_code}"];
+        let form = browser.request(&start, &options).await?;
         browser.request(&format!("{form}?user={user}"), &[]).await?;
         Ok(browser)
     }
@@ -38,15 +44,23 @@ impl Browser {
         Ok(text.with_context(|| format!("no {id} in {page}"))?.to_owned())
     }
 
-    /// Follows redirects, and returns the body.
+    /// Follows redirects, and returns the body of a successful response.
     pub async fn request(&self, url: &str, options: &[&str]) -> Result<String> {
+        let (status, body) = self.exchange(url, options).await?;
+        ensure!(status < 400, "{url}: {status} {body}");
+        Ok(body)
+    }
+
+    /// Follows redirects, and returns the status and the body.
+    pub async fn exchange(&self, url: &str, options: &[&str]) -> Result<(u16, String)> {
         let mut curl = Command::new("curl");
-        curl.args(["--silent", "--show-error", "--fail-with-body", "--location", "--noproxy", "*", "--max-time", "60"]);
-        curl.arg("--cacert").arg(&self.ca);
+        curl.args(["--silent", "--show-error", "--location", "--noproxy", "*", "--max-time", "60"]);
+        curl.args(["--write-out", "\n%{http_code}", "--cacert"]).arg(&self.ca);
         curl.arg("--cookie").arg(self.cookies.path()).arg("--cookie-jar").arg(self.cookies.path());
         let output = curl.args(options).arg(url).kill_on_drop(true).output().await.context("cannot run curl")?;
-        let body = String::from_utf8(output.stdout)?;
-        ensure!(output.status.success(), "{url}: {}{body}", String::from_utf8_lossy(&output.stderr));
-        Ok(body)
+        ensure!(output.status.success(), "{url}: {}", String::from_utf8_lossy(&output.stderr));
+        let text = String::from_utf8(output.stdout)?;
+        let (body, status) = text.rsplit_once('\n').context("curl has printed no status")?;
+        Ok((status.parse()?, body.to_owned()))
     }
 }

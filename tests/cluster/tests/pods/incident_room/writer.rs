@@ -9,7 +9,7 @@ use warren_testkit::{
     peers::{body_of, error_of, notice_type},
 };
 
-use super::key;
+use super::chat::key;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 
