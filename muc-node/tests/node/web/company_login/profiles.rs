@@ -135,8 +135,9 @@ pub const ENTRA_V1: Profile = Profile {
 
 /// AD FS has only the subject at its UserInfo endpoint, and sends a single group as a string.
 pub const AD_FS: Profile = Profile {
-    settings: "usernameClaim: upn",
+    settings: "usernameClaim: upn, scopes: [allatclaims]",
     issuer_path: "/adfs",
+    claims: &[("preferred_username", "openid", &[IdToken]), ("groups", "allatclaims", &[IdToken])],
     content_type: "application/json;charset=UTF-8",
     scopes: &["openid", "profile", "email", "allatclaims"],
     listed_claims: &["upn", "unique_name"],
