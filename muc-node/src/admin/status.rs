@@ -12,6 +12,7 @@ pub(crate) mod identity;
 pub(crate) mod links;
 pub(crate) mod monitor;
 mod node;
+mod pageable;
 mod peers;
 mod people;
 mod problems;
@@ -161,7 +162,7 @@ impl Snapshot {
         }
         findings.extend(sample.pairing_findings.iter().cloned());
         findings.extend(sample.recovery_findings.iter().cloned());
-        findings.extend(sample.heartbeat_findings.iter().cloned());
+        findings.extend(sample.paging_findings.iter().cloned());
         observations.web.diagnose(&mut findings);
         observations.web.refused_posts().diagnose(now.mono, &mut findings);
         findings.extend(observations.web.diagnose_passwords());

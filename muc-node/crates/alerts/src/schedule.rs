@@ -128,6 +128,11 @@ impl Schedule {
         self.until
     }
 
+    /// Whether any alert is paging.
+    pub fn has_alerts(&self) -> bool {
+        !self.slots.is_empty()
+    }
+
     /// Whether an alert's first page has yet to fall due.
     pub fn has_first_page(&self) -> bool {
         self.newest > self.until && !self.slots.is_empty()

@@ -25,8 +25,9 @@ pub enum Group {
     FollowersOf(BareJid),
     /// The accounts that have a device to which this site sends pages. This grants nothing.
     Pageable,
-    /// The members of [`Self::Pageable`] whose ntfy topic the equal sites have too. Browsers are never shared.
-    SharedTopic,
+    /// The member of [`Self::Pageable`] whose ntfy topic has this digest, if the equal sites have that topic too. Browsers
+    /// are never shared.
+    SharedTopic(u64),
 }
 
 /// The members of every group. A clone shares each group's member set until that group changes, so comparing two
@@ -44,6 +45,15 @@ impl Groups {
     /// The names of the [`Group::Named`] that have members.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().filter_map(|group| if let Group::Named(name) = group { Some(&**name) } else { None })
+    }
+
+    /// The member of each [`Group::SharedTopic`], and its digest.
+    pub fn shared_topics(&self) -> impl Iterator<Item = (&BareJid, u64)> {
+        let groups = self.0.range(Group::SharedTopic(0)..=Group::SharedTopic(u64::MAX));
+        groups.filter_map(|(group, members)| match group {
+            Group::SharedTopic(digest) => Some((members.first()?, *digest)),
+            _ => None,
+        })
     }
 
     /// The users who are members of `group` in only one of the two versions.

@@ -10,6 +10,13 @@ use crate::UnixMs;
 
 /// The longest [`Notification::text`].
 pub const MAX_TEXT_CHARS: usize = 500;
+const PAUSE_PER_ALERT: Duration = Duration::from_millis(500);
+const MAX_PAUSE: Duration = Duration::from_secs(30);
+
+/// How long a sender's next page in a room waits, if its recent ones there have covered this many alerts or messages.
+pub fn pause_after(alerts: u64) -> Duration {
+    PAUSE_PER_ALERT.saturating_mul(alerts.try_into().unwrap_or(u32::MAX)).min(MAX_PAUSE)
+}
 
 /// The content of a notification, which is the same for all recipients.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +56,7 @@ pub struct Notification {
 /// The alerts of a page.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PagedAlert {
-    /// What the page's button acknowledges: at most 16 scopes, separated by spaces. They cover no later alert.
+    /// What the page's button acknowledges: at most 8 scopes, separated by spaces. They cover no later alert.
     pub scope: String,
     /// ntfy's sequence id: 16 hexadecimal digits, which are equal on all sites. Two pages that should both ring differ
     /// in this, or in [`Notification::attempt`].
@@ -106,6 +113,11 @@ impl Notification {
             count: 0,
             alert: None,
         }
+    }
+
+    /// See [`Self::is_clearing`].
+    pub fn clearing(room: BareJid, alert: PagedAlert, attempt: u8) -> Self {
+        Self { attempt, count: 1, alert: Some(alert), ..Self::expired_login(room) }
     }
 
     /// Whether this only removes the pages with its [`PagedAlert::sequence`] from ntfy, because their alerts have ended.

@@ -45,8 +45,8 @@ pub use feature::alert::timeline;
 pub use feature::create::{authorize_creation, may_create_rooms, user_created_config};
 pub use feature::service_settings::undeclared_retention;
 pub use feature::{
-    MAX_PRESENCE_BYTES, Moderation, conference_info, conversation, disco_node, is_transient_message, moderation_notice,
-    non_occupant_error,
+    MAX_PRESENCE_BYTES, Moderation, Paged, conference_info, conversation, disco_node, is_transient_message,
+    moderation_notice, non_occupant_error,
 };
 pub use federation::presence::rejection;
 pub use federation::removal::{departure_concerns, unconfirmed_departure};

@@ -79,6 +79,8 @@ pub(crate) enum NoticeKind {
     Administrator,
     /// The list of alerts has become incomplete.
     AlertsLost,
+    /// An alert is paging, and none of the room's people has a device.
+    NobodyToPage,
 }
 
 impl NoticeKind {
@@ -109,6 +111,7 @@ impl NoticeKind {
             Self::GuestLinkClosed => "guest-link-closed",
             Self::Administrator => "administrator",
             Self::AlertsLost => "alerts-lost",
+            Self::NobodyToPage => "nobody-to-page",
         }
     }
 }

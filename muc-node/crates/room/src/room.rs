@@ -138,6 +138,7 @@ impl Room {
         room.federation().sharing().maintain_sharing();
         retract::resume(&mut room, &rows.records, &messages);
         feature::push::resume(&mut room);
+        feature::push::before_announcements(&mut room);
         if !room.log.order().runs().is_empty() && retract::may_have_older_messages(&room.info, &messages) {
             room.federation().repair().reload_join_history();
         }
@@ -270,6 +271,7 @@ impl Room {
         if !self.lifecycle.is_closed() {
             feature::webhook::log_due_alerts(self);
             feature::heartbeat::settle(self);
+            feature::push::before_announcements(self);
             self.federation().continue_background_work();
             alert::settle(self);
             feature::push::send_due(self);
@@ -313,6 +315,7 @@ impl Room {
             && !self.features.is_scanning_log()
             && self.features.push.is_idle()
             && !alert::keeps_loaded(self)
+            && !self.info.config().can_page()
             && !self.federation.is_reading()
             && !self.peer_features.is_reading()
             && self.next_deadline().is_none()
@@ -343,10 +346,14 @@ impl Room {
         self.affiliations.iter().filter(|row| row.value == Affiliation::Owner && !row.managed).map(|row| &row.jid)
     }
 
+    /// See [`PagingStatus::pageable`].
+    pub fn pageable(&self) -> Option<u32> {
+        feature::push::pageable(self)
+    }
+
     /// Whom the room can page, and which of its heartbeats are missing.
     pub fn paging_status(&self) -> PagingStatus {
-        let pageable = None;
-
+        let pageable = self.pageable();
         let on_call = self.features.on_call.current(&self.info).map(|on_call| on_call.name);
 
         let missing_heartbeats = feature::heartbeat::missing(self);

@@ -63,6 +63,7 @@ reasons! {
     LoginGroupsMissing,
     PushServiceFailing,
     WebhookRefused,
+    NobodyToPage,
     NoHeartbeat,
     MeshDisconnected,
     OneWayStream,

@@ -49,7 +49,7 @@ pub(crate) struct Sample {
     /// `None` unless this node is the leader.
     pub recovery: Option<warren_admin::Recovery>,
     pub(super) recovery_findings: Vec<Finding>,
-    pub(super) heartbeat_findings: Vec<Finding>,
+    pub(super) paging_findings: Vec<Finding>,
     pub(super) pairing_findings: Vec<Finding>,
     /// Some domains without a FederationPeer that have tried to federate.
     pub unknown_sites: Vec<String>,
@@ -103,7 +103,7 @@ impl Sample {
             domains,
             recovery: super::recovery::summary(node),
             recovery_findings: super::recovery::diagnose(node, link),
-            heartbeat_findings: super::heartbeats::diagnose(node),
+            paging_findings: [super::pageable::diagnose(node), super::heartbeats::diagnose(node)].concat(),
             detached_copies: peers::detached_copies(node),
             unknown_sites: node.monitor().unknown_sites().map(str::to_owned).collect(),
         }

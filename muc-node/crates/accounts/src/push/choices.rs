@@ -13,6 +13,7 @@ use warren_store::accounts::{AccountRow, Snapshot};
 use warren_xmpp::Content;
 
 use super::targets;
+use crate::credentials::token_hash;
 use crate::phones::Standings;
 
 const NS: &str = "urn:warren:web-client:0";
@@ -84,9 +85,11 @@ pub(crate) fn device_groups(
             let mut own: Vec<_> = rooms.take(MAX_FOLLOWED_ROOMS).map(Group::FollowersOf).collect();
             let standing = standings.of(row, settings);
             if choices.allow_pages() && standing.may_be_paged(now) {
-                let shared = standing.subscription().map(|shared| Target::Ntfy { topic: shared.topic.clone() });
+                let topic = standing.subscription().map(|shared| &shared.topic);
+                let topic = topic.filter(|topic| devices.contains(&Target::Ntfy { topic: (*topic).clone() }));
+                let digest = topic.and_then(|topic| token_hash(topic).first_chunk().copied().map(u64::from_be_bytes));
                 own.push(Group::Pageable);
-                own.extend(shared.is_some_and(|shared| devices.contains(&shared)).then_some(Group::SharedTopic));
+                own.extend(digest.map(Group::SharedTopic));
             }
             groups.insert(row.name.clone(), own);
         }

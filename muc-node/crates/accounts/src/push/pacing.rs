@@ -9,13 +9,10 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_model::UnixMs;
-use warren_model::notification::Notification;
+use warren_model::notification::{Notification, pause_after};
 
 /// The sliding window to which all limits apply.
 pub(super) const WINDOW: Duration = Duration::from_mins(1);
-/// A sender pauses in a room for this long for each alert or message that its pages there have covered.
-const PAUSE_PER_ALERT: Duration = Duration::from_millis(500);
-const MAX_PAUSE: Duration = Duration::from_secs(30);
 /// It is below [`MAX_PAGES`], so that a flood delays no other sender.
 const MAX_PAGES_PER_SENDER: usize = 10;
 const MAX_PAGES: usize = 20;
@@ -95,18 +92,18 @@ impl Person {
     }
 
     fn pause_ends_at(&self, page: &Notification) -> Duration {
-        let mut alerts = 0_u32;
+        let mut alerts = 0_u64;
         let mut last_at = Duration::ZERO;
         for Request { page: earlier, at, .. } in &self.admitted {
             if earlier.room == page.room
                 && earlier.sender == page.sender
                 && (is_reminder(page) || !is_reminder(earlier))
             {
-                alerts = alerts.saturating_add(u32::try_from(earlier.count).unwrap_or(u32::MAX));
+                alerts = alerts.saturating_add(earlier.count);
                 last_at = *at;
             }
         }
-        last_at + PAUSE_PER_ALERT.saturating_mul(alerts).min(MAX_PAUSE)
+        last_at + pause_after(alerts)
     }
 
     /// Whether the limits leave a page after one for each of the first `rooms_ahead` waiting rooms. Reminders have an
@@ -246,7 +243,7 @@ mod tests {
         assert_eq!(admit(&mut pacer, "ops", 1, 1000, SECOND), Ok(()));
         pacer.refund(&jid("ann"), &jid("ops"), UnixMs(1));
         assert_eq!(admit(&mut pacer, "ops", 1, 1000, SECOND), Ok(()));
-        assert_eq!(admit(&mut pacer, "ops", 1, 1, SECOND), Err(MAX_PAUSE));
+        assert_eq!(admit(&mut pacer, "ops", 1, 1, SECOND), Err(30 * SECOND));
     }
 
     #[test]

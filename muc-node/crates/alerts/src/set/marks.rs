@@ -71,6 +71,12 @@ impl Set {
         scopes.flat_map(|scope| self.marks_over(scope, false)).any(|mark| mark.kind == MarkKind::Withdrawn)
     }
 
+    /// A number that rises with each withdrawal for the alert. It is zero without any.
+    pub fn withdrawals(&self, alert: &Alert) -> u64 {
+        let marks = alert.scopes().flat_map(|scope| self.marks_over(scope, false));
+        marks.filter(|mark| mark.kind == MarkKind::Withdrawn).map(|mark| mark.version.0).fold(0, u64::wrapping_add)
+    }
+
     /// The [`Self::acknowledgement`] of each person who has one.
     pub fn acknowledgements<'a>(&'a self, alert: &'a Alert) -> impl Iterator<Item = &'a Mark> {
         let marks = alert.scopes().flat_map(|scope| self.marks_over(scope, false));

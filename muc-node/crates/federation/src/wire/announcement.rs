@@ -1,5 +1,7 @@
 //! The values that a room announces to a connected peer, and their confirmation.
 
+use std::collections::BTreeSet;
+
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::UnixMs;
@@ -21,6 +23,7 @@ pub enum Topic {
     Sites,
     Relayed,
     OnCall,
+    Pageable,
 }
 
 impl Topic {
@@ -35,6 +38,7 @@ impl Topic {
             Self::Sites => "sites",
             Self::Relayed => "relaying",
             Self::OnCall => "on-call",
+            Self::Pageable => "pageable",
         }
     }
 
@@ -48,6 +52,7 @@ impl Topic {
             Self::Sites,
             Self::Relayed,
             Self::OnCall,
+            Self::Pageable,
         ]
         .into_iter()
         .find(|topic| topic.name() == name)
@@ -72,6 +77,8 @@ pub enum Announcement {
     Relayed(Vec<BareJid>),
     /// The newest hand-over that the sender knows.
     OnCall(HandOver),
+    /// A digest of the user name of each person whom the sender, or an equal site behind it, can page.
+    Pageable(BTreeSet<u64>),
 }
 
 /// Puts a person on call. Of a room's hand-overs, the greatest counts.
@@ -86,12 +93,20 @@ pub struct HandOver {
 }
 
 impl Announcement {
+    /// The people in one [`Self::Pageable`]. The receiver counts further ones only if it can page them itself.
+    pub const MAX_PAGEABLE: usize = 500;
+
     pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
         Some(match Topic::parse(element.name)? {
             Topic::Path => Self::Path(parse_rooms(&element.text(), MAX_PATH_ROOMS)),
             Topic::Total => Self::Total(element.attr("n")?.parse().ok()?),
             Topic::Away => Self::Away(element.attr("until")?.parse().ok()?),
             Topic::Sites => Self::Sites,
+            Topic::Pageable => {
+                let text = element.text();
+                let keys = text.split(' ').filter_map(|key| u64::from_str_radix(key, 16).ok());
+                Self::Pageable(keys.take(Self::MAX_PAGEABLE).collect())
+            }
             Topic::OnCall => Self::OnCall(HandOver {
                 version: UnixMs(element.attr("at")?.parse().ok()?),
                 user: element.attr("jid").map(|user| BareJid::new(&user)).transpose().ok()?,
@@ -113,6 +128,7 @@ impl Announcement {
             Self::Sites => Topic::Sites,
             Self::Relayed(_) => Topic::Relayed,
             Self::OnCall(_) => Topic::OnCall,
+            Self::Pageable(_) => Topic::Pageable,
         }
     }
 
@@ -126,6 +142,9 @@ impl Announcement {
             Self::Away(until) => element.attr("until", until.to_string()),
             Self::Unreachable(rooms) | Self::Serving(rooms) | Self::Relayed(rooms) => element.text(&list(rooms)),
             Self::Sites => element,
+            Self::Pageable(keys) => {
+                element.text(&keys.iter().map(|key| format!("{key:x}")).collect::<Vec<_>>().join(" "))
+            }
             Self::OnCall(HandOver { version, user, name }) => element
                 .attr("at", version.0.to_string())
                 .attr_opt("jid", user.as_ref().map(|it| it.as_str()))

@@ -106,7 +106,7 @@ impl Control {
             ("clock", ns::WARREN_FMUC) => Self::Clock(ClockSignal::parse(child)?),
             ("received", ns::WARREN_FMUC) => Self::Receipt(child.attr("n")?.parse().ok()?),
             (
-                "path" | "total" | "away" | "unreachable" | "serving" | "sites" | "relaying" | "on-call",
+                "path" | "total" | "away" | "unreachable" | "serving" | "sites" | "relaying" | "on-call" | "pageable",
                 ns::WARREN_FMUC,
             ) => Self::Announcement(Announcement::parse(child)?, child.attr("v")?.parse().ok()?),
             ("probe" | "ready", ns::WARREN_FMUC) => Self::Standby(StandbySignal::parse(child)?),

@@ -256,7 +256,12 @@ impl RoomConfig {
         self.federation.as_ref()?.uplink.as_ref()
     }
 
-    /// Whether one of the room's webhooks expects a heartbeat. Such a room stays loaded.
+    /// Whether the room declares a webhook that can cause a page. Such a room stays loaded, so that its status is true.
+    pub fn can_page(&self) -> bool {
+        self.expects_heartbeat() || self.clients.webhooks.values().any(|webhook| webhook.urgent.is_some())
+    }
+
+    /// Whether one of the room's webhooks expects a heartbeat.
     pub fn expects_heartbeat(&self) -> bool {
         self.clients.webhooks.values().any(|webhook| webhook.heartbeat.is_some())
     }

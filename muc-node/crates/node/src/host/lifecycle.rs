@@ -48,8 +48,7 @@ impl HostedRoom {
         // address.
         let may_be_offered = cx.shared.site.peers.values().any(|peer| peer.offers_rooms);
         let is_needed = rows.is_some() || !self.parked.is_empty() || may_be_offered;
-        let wanted =
-            |declared: &NewRoom| is_needed || declared.config.joins_always() || declared.config.expects_heartbeat();
+        let wanted = |declared: &NewRoom| is_needed || declared.config.joins_always() || declared.config.can_page();
         if let Some(declared) = declared.filter(|declared| !self.declaration_failed && wanted(declared)) {
             self.parked.push_declaration(declared, cx.now.mono);
         }

@@ -146,6 +146,7 @@ pub(crate) fn on_append(room: &mut Room, logged: &DecodedRow) {
         && let Ok(content) = Content::parse(&message.content)
     {
         fold_logged(room, logged, message, &content);
+        super::push::on_append(room, logged, &content);
     }
 }
 

@@ -121,6 +121,7 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
 
 fn remove_sessions(room: &mut Room, erasure: &mut Erasure) {
     let user = erasure.user().clone();
+    super::push::erase(room, &user);
     room.federation().presence().remove_listing(&user);
     // Do not kick if the address is a domain, because that would remove all users of the domain.
     if !affiliation::is_domain_entry(&user) && command::kick(room, &user, None) > 0 {
@@ -141,6 +142,7 @@ pub(crate) fn forget_remote_user(room: &mut Room, erasure: &mut Erasure) {
     room.features.invitations.forget(&user);
     room.federation().sharing().forget_invitations(&user);
     alert::erase(room, &user);
+    super::push::erase(room, &user);
     redact_config(room, erasure);
     if room.info.site().direct_domain.is_some() {
         room.features.erased_users.add(room.info.keys().occupant_id(&user, true), &mut room.outbox);

@@ -91,6 +91,7 @@ pub use iq::non_occupant_error;
 pub(crate) use message::sanitize_message;
 pub use moderate::{Moderation, moderation_notice};
 pub(crate) use moderate::{foreign_moderator_id, foreign_occupant_id};
+pub use push::Paged;
 pub(crate) use subject::is_subject as subject_only;
 pub use transient::is_transient_message;
 
@@ -140,6 +141,7 @@ impl FeatureState {
             alerts: alert::Alerts::restore(records, now),
             on_call: on_call::OnCallState::restore(records),
             heartbeats: heartbeat::Heartbeats::restore(records, now),
+            push: push::PushState::restore(records),
             repeats: repeats::Repeats::restore(records, messages, info),
             retractions: retract::Retractions::restore(records, messages, info),
             ..Self::default()

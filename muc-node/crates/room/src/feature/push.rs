@@ -4,10 +4,16 @@
 
 mod audience;
 mod backlog;
+mod cover;
+mod deliveries;
+mod ledger;
+mod paged;
 mod pages;
 mod paging;
+mod reach;
 mod render;
 mod tracked;
+mod turns;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,13 +23,21 @@ use jid::BareJid;
 use warren_model::fault::injected;
 use warren_model::gcra::{Gcra, Keyed, Rate};
 use warren_model::notification::{Notification, PageReached, PageReport, PushRequest, Reason};
-use warren_model::{QueryResult, UnixMs};
+use warren_model::{QueryResult, RecordRow, UnixMs};
 use warren_xmpp::Content;
 
 use self::audience::{Audience, Readers};
 use self::backlog::Backlog;
+use self::deliveries::Deliveries;
+pub(super) use self::deliveries::{erase, on_append, paged_by};
+pub use self::paged::Paged;
 use self::pages::Pages;
+use self::paging::Duty;
+use self::reach::Reach;
+pub(super) use self::reach::can_page_on_call;
+pub(crate) use self::reach::pageable;
 use self::tracked::{Revision, Tracked};
+use self::turns::Phones;
 use super::notify::{USER_RATE, may_be_duplicate};
 use super::private::PrivateMessage;
 use super::urgent::{is_guest_of_any_site, is_page};
@@ -47,9 +61,15 @@ pub(crate) struct PushState {
     private_limiters: Keyed<[BareJid; 2]>,
     backlog: Backlog,
     pages: Pages,
+    deliveries: Deliveries,
+    reach: Reach,
 }
 
 impl PushState {
+    pub(super) fn restore(records: &[RecordRow]) -> Self {
+        Self { deliveries: Deliveries::restore(records), ..Self::default() }
+    }
+
     pub(crate) fn is_idle(&self) -> bool {
         self.backlog.is_empty()
     }
@@ -77,6 +97,11 @@ fn awaits_accounts(site: &Site) -> bool {
 }
 
 pub(crate) fn deadline(room: &Room) -> Option<Duration> {
+    let state = &room.features.push;
+    [next_request(room), state.deliveries.deadline(), state.reach.deadline()].into_iter().flatten().min()
+}
+
+fn next_request(room: &Room) -> Option<Duration> {
     let site = room.info.site();
     if !site.has_push || awaits_accounts(site) {
         return None;
@@ -99,6 +124,13 @@ pub(crate) fn on_report(room: &mut Room, report: &PageReport) {
 
 pub(crate) fn on_reached(room: &mut Room, reached: &PageReached) {
     room.features.push.pages.on_reached(reached.due, &reached.users);
+    deliveries::on_reached(room, reached);
+}
+
+/// Does what the peers must learn of in the same input.
+pub(crate) fn before_announcements(room: &mut Room) {
+    deliveries::log_due(room);
+    reach::review(room);
 }
 
 /// Handles a message that has been logged and broadcast. Pages follow from the alerts instead.
@@ -135,12 +167,12 @@ pub(super) fn on_message(room: &mut Room, logged: &DecodedRow, content: &Content
         }
     }
     state.room_limiter.charge(recipients.len(), room_rate(view), view.now.mono);
-    request(view, notification, None, recipients.into_iter().collect(), outbox);
+    request(readers, notification, None, recipients.into_iter().collect(), outbox);
 }
 
 /// Handles a private message that was delivered to a local occupant.
 pub(super) fn on_private_message(room: &mut Room, message: PrivateMessage<'_>) {
-    let Parts { view, features, outbox, .. } = room.split();
+    let Parts { view, federation, features, outbox } = room.split();
     let site = view.info.site();
     if !site.has_push || awaits_accounts(site) || is_guest_of_any_site(message.author) {
         return;
@@ -159,22 +191,32 @@ pub(super) fn on_private_message(room: &mut Room, message: PrivateMessage<'_>) {
             && state.admit(&Audience::User(user.clone()), view)
         {
             state.private_limiters.update(&chat, now, |limiter| limiter.charge(1, PRIVATE_RATE, now));
-            request(view, notification, None, vec![(user, Reason::Personal)], outbox);
+            request(Readers::new(view, federation), notification, None, vec![(user, Reason::Personal)], outbox);
         }
     }
 }
 
 /// Requests the pages and the combined notifications that are due.
 pub(crate) fn send_due(room: &mut Room) {
-    if deadline(room).is_some_and(|due| due <= room.outbox.now().mono) {
+    if next_request(room).is_some_and(|due| due <= room.outbox.now().mono) {
+        let duty = Duty {
+            person: reach::on_call(room).filter(|_| can_page_on_call(room)),
+            version: room.features.on_call.latest().map_or(0, |hand_over| hand_over.version.0),
+        };
         let Parts { view, federation, features, outbox } = room.split();
         let readers = Readers::new(view, federation);
-        features.push.pages.send_due(&mut features.alerts, readers, outbox);
-        features.push.backlog.send_due(readers, outbox);
+        let state = &mut features.push;
+        state.pages.send_due(&mut features.alerts, &duty, &state.deliveries.ledger, readers, outbox);
+        state.backlog.send_due(readers, outbox);
     }
-    if let Some(delivered) = room.features.push.pages.take_progress() {
+    // A page that nobody can get is not delivered.
+    if !room.features.push.reach.is_deserted()
+        && let Some(delivered) = room.features.push.pages.take_progress()
+    {
         room.features.alerts.record_delivery(delivered, &mut room.outbox);
     }
+    reach::announce_silence(room);
+    deliveries::settle(room);
 }
 
 pub(crate) fn on_read(room: &mut Room, read: ReadId, result: &QueryResult) {
@@ -184,12 +226,19 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, result: &QueryResult) {
 
 /// `due` is set for a page.
 fn request(
-    view: RoomView<'_>,
+    readers: Readers<'_>,
     notification: Notification,
     due: Option<UnixMs>,
-    recipients: Vec<(BareJid, Reason)>,
+    mut recipients: Vec<(BareJid, Reason)>,
     outbox: &mut Outbox,
 ) {
+    let view = readers.view;
+    // Each equal site has all of the room's people, so only the first tells a shared phone what is for all of them.
+    let is_for_all = |reason: &Reason| matches!(reason, Reason::Everyone | Reason::Bookmarked);
+    if due.is_none() && recipients.iter().any(|(_, reason)| is_for_all(reason)) && readers.rank() > 0 {
+        let phones = Phones::of(view.info);
+        recipients.retain(|(user, reason)| !is_for_all(reason) || phones.get(user).is_none());
+    }
     if recipients.is_empty() {
         return;
     }

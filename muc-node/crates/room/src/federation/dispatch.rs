@@ -267,6 +267,7 @@ impl<'a> Federation<'a> {
             Announcement::Path(path) => self.room.joins().handle_upstream_path(peer, path),
             Announcement::Total(total) => self.room.sender().presence().handle_total(peer, Some(*total)),
             Announcement::Serving(ships) => self.room.joins().handle_serving(peer, ships),
+            Announcement::Pageable(keys) => self.room.joins().handle_pageable(peer, keys),
             Announcement::Relayed(rooms) => self.room.joins().handle_relayed_sites(peer, rooms),
             Announcement::OnCall(hand_over) => crate::feature::on_call::merge(self.room, hand_over),
             Announcement::Sites => self.room.status().handle_outdated_sites(peer),

@@ -16,7 +16,8 @@ use jid::BareJid;
 use warren_model::notification::{PushRequest, Reason};
 use warren_model::people::{Coverage, Header, List, People};
 use warren_model::{
-    Affiliation, AffiliationRow, Anonymity, BookmarkFor, Group, RoomConfig, Row, UrgentPosts, UserCreated, Webhook,
+    Affiliation, AffiliationRow, Anonymity, BookmarkFor, Group, Groups, RoomConfig, Row, UrgentPosts, UserCreated,
+    Webhook,
 };
 use warren_room::command::{Post, RoomCommand};
 use warren_room::{Effect, Input, NewRoom, Site, conversation};
@@ -29,6 +30,7 @@ const PEER: &str = "ops@rooms.ship.lit";
 const ALICE: &str = "alice@hq.lit/r";
 const BOB: &str = "bob@hq.lit/r";
 const SAM: &str = "sam@ship.lit/r";
+const PEOPLE: [&str; 5] = ["alice", "bob", "lisa", "mia", "olga"];
 const URGENT: &str = "<headers xmlns='http://jabber.org/protocol/shim'><header name='Urgency'>high</header></headers>";
 const MINUTE: Duration = Duration::from_mins(1);
 const DAY: Duration = Duration::from_hours(24);
@@ -39,12 +41,16 @@ fn account(name: &str) -> BareJid {
 
 fn push_site() -> Site {
     let header = Header { users: "hq.lit".into(), coverage: Coverage::All, ..Header::default() };
-    let names = ["alice", "bob", "lisa", "mia", "olga"].into_iter().map(|name| (name, "")).collect();
+    let names = PEOPLE.into_iter().map(|name| (name, "")).collect();
+    let mut groups = Groups::default();
+    for name in PEOPLE {
+        groups.insert(Group::Pageable, account(name));
+    }
     Site {
         home_domains: ["hq.lit".into()].into(),
         direct_domain: Some("hq.lit".into()),
         has_push: true,
-        groups: Some(Arc::default()),
+        groups: Some(groups.into()),
         blocklists: Some(Arc::default()),
         people: Arc::new(People { sites: [("rooms.lit".into(), List { header, names })].into() }),
         ..site("rooms.lit", [peer("rooms.ship.lit", &["ship.lit"])])

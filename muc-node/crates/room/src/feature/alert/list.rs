@@ -8,7 +8,7 @@ use warren_xmpp::{Condition, Content, El, ErrorType, IqType};
 
 use super::person;
 use crate::body;
-use crate::feature::{Feature, Incoming, archive};
+use crate::feature::{Feature, Incoming, archive, push};
 use crate::payload::Payload;
 use crate::room::Room;
 
@@ -16,6 +16,7 @@ pub(in crate::feature) const FEATURE: Feature = Feature { vars: &[NS], handle };
 
 const DEFAULT_ROWS: usize = 50;
 const MAX_ACKNOWLEDGERS: usize = 20;
+const MAX_PAGED: usize = 20;
 /// Keeps the result below the size limit of a stanza. A client then gets fewer rows than it has asked for.
 const MAX_RESULT_BYTES: usize = 192 << 10;
 
@@ -37,9 +38,15 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let Listing { counts, rows } = list(room, scope, offset, max, Some(reader));
     let all: Vec<_> = room.features.alerts.set.webhook_scopes().iter().map(Scope::to_string).collect();
     let mut bytes = 0;
-    let rows = rows.iter().map(to_element).take_while(|row| {
+    let rows = rows.iter().map(|row| to_element(room, row)).take_while(|row| {
         bytes += row.to_bytes().len();
         bytes <= MAX_RESULT_BYTES
+    });
+    let on_call = room.features.on_call.current(&room.info).map(|on_call| {
+        El::new("on-call")
+            .attr("nick", &on_call.name)
+            .attr_opt("own", (on_call.person.id == reader).then_some("true"))
+            .attr_opt("pageable", (!push::can_page_on_call(room)).then_some("false"))
     });
     let result = El::ns("alerts", NS)
         .attr("paging", counts.paging.to_string())
@@ -47,6 +54,8 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         .attr("quiet", counts.quiet.to_string())
         .attr("ended", counts.ended.to_string())
         .attr_opt("all", (scope.is_none() && !all.is_empty()).then(|| all.join(" ")))
+        .attr_opt("pageable", push::pageable(room).map(|people| people.to_string()))
+        .children(on_call)
         .children(rows);
     room.outbox.send_result(head, Some(result));
     true
@@ -109,7 +118,9 @@ fn recent_text(room: &Room, id: Id) -> Option<String> {
     Some(text.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(Report::MAX_SUMMARY_CHARS).collect())
 }
 
-fn to_element(row: &Row) -> El {
+fn to_element(room: &Room, row: &Row) -> El {
+    let alert = room.features.alerts.set.get(row.id).filter(|alert| alert.pages);
+    let (nicks, paged) = alert.map(|alert| push::paged_by(room, alert)).unwrap_or_default();
     let flag = |is_set: bool| is_set.then_some("true");
     let by = |by: &Acknowledger| El::new("by").attr("nick", &by.nick).attr_opt("own", flag(by.is_reader));
     El::new("alert")
@@ -123,8 +134,10 @@ fn to_element(row: &Row) -> El {
         .attr("start", row.start.to_string())
         .attr("heard", row.heard.to_string())
         .attr_opt("message", row.message.as_deref())
+        .attr_opt("paged", (paged > 0).then(|| paged.to_string()))
         .children((!row.summary.is_empty()).then(|| El::new("summary").text(&row.summary)))
         .children(row.sites.iter().map(|site| El::new("site").text(site)))
+        .children(nicks.into_iter().take(MAX_PAGED).map(|nick| El::new("paged").attr("nick", nick)))
         .children(row.acknowledged_by.iter().map(by))
         .children(row.closed_by.iter().map(|nick| El::new("closed").attr("nick", nick)))
 }

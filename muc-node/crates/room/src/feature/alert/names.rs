@@ -13,6 +13,8 @@ use crate::mention::{self, Source};
 use crate::payload::Mention;
 use crate::state::RoomView;
 
+/// The name of the whole room.
+const ALL: &str = "all";
 const MAX_NAMES: usize = 10;
 const MAX_NAME_BYTES: usize = 256;
 
@@ -31,12 +33,15 @@ pub(super) fn in_text(view: RoomView<'_>, author: &Jid, text: &str) -> Vec<Strin
     names.sort_unstable();
     names.dedup();
     let is_for_all = names.len() > MAX_NAMES || mention::find_all(view, author, &content, &mentions).is_some();
-    if is_for_all { Vec::new() } else { names }
+    if is_for_all { vec![ALL.to_owned()] } else { names }
 }
 
-/// The people with these names. `peer` has relayed the entry.
+/// The people with these names. `peer` has relayed the entry. The room's own address stands for all of them.
 pub(super) fn look_up(view: RoomView<'_>, author: &Jid, peer: Option<&BareJid>, names: &[String]) -> Vec<Person> {
     let look_up = |name: &String| {
+        if name == ALL {
+            return Some(person(view.info, view.info.jid()));
+        }
         let (content, mentions) = find(view, author, peer, &format!("@{name}"));
         mention::addressed(&content, &mentions).first().map(|user| person(view.info, user))
     };

@@ -140,7 +140,7 @@ impl Alerts {
 
     /// Notes that every page up to `time` has been delivered, so that the room's next owner repeats only later ones.
     pub(in crate::feature) fn record_delivery(&mut self, time: UnixMs, outbox: &mut Outbox) {
-        if time > self.delivered {
+        if time != self.delivered {
             self.delivered = time;
             write(DELIVERED_KEY.to_owned(), Some(Record::Delivered(time)), outbox);
         }

@@ -95,6 +95,32 @@ impl<'a> Readers<'a> {
         logged.row.jid.as_ref().is_some_and(|author| accepts_author(self.view.info, user, author, &logged.row.nick))
     }
 
+    /// The site's accounts that have a device, whether or not they belong to the room.
+    pub(super) fn with_device(self) -> impl Iterator<Item = &'a BareJid> {
+        self.view.info.site().groups.iter().flat_map(|groups| groups.members(&Group::Pageable))
+    }
+
+    /// What each connected equal site has announced about the people whom its side can page.
+    pub(super) fn pageable_elsewhere(self) -> impl Iterator<Item = Option<&'a BTreeSet<u64>>> {
+        self.federation.equal_neighbours(self.view.info.policy()).map(|(_, keys)| keys)
+    }
+
+    pub(super) fn has_unequal_peer(self) -> bool {
+        self.federation.peers().any(|peer| !self.view.info.policy().is_equal(peer))
+    }
+
+    /// The number of connected equal sites that ring a shared phone before this one. The first in their list leads, and
+    /// the others follow by address.
+    pub(super) fn rank(self) -> u32 {
+        let info = self.view.info;
+        let policy = info.policy();
+        let Some(first) = policy.uplink_candidates().next() else { return 0 };
+        let neighbours = self.federation.equal_neighbours(policy).map(|(room, _)| room);
+        let tree = neighbours.chain(self.federation.relayed_rooms(policy).map(|(room, _)| room));
+        let earlier: BTreeSet<_> = tree.filter(|room| *room == first || *room < info.jid()).collect();
+        earlier.len().try_into().unwrap_or(u32::MAX)
+    }
+
     fn followers(self) -> impl Iterator<Item = &'a BareJid> {
         let info = self.view.info;
         info.site().groups.iter().flat_map(move |groups| groups.members(&Group::FollowersOf(info.jid().clone())))

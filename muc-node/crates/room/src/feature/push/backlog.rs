@@ -107,7 +107,7 @@ impl Backlog {
             combined.entry((shown, followed.max(mentions).max(1))).or_default().push((user, reason));
         }
         for ((shown, count), recipients) in combined {
-            request(view, Notification { count, ..messages[shown].clone() }, None, recipients, outbox);
+            request(readers, Notification { count, ..messages[shown].clone() }, None, recipients, outbox);
         }
     }
 }

@@ -7,15 +7,18 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::BareJid;
+use warren_alerts::Attempt;
 use warren_model::UnixMs;
 use warren_model::conversation::is_conversation;
 use warren_model::gcra::Gcra;
-use warren_model::notification::{Notification, PageReport, Reason};
+use warren_model::notification::{Notification, PageReport, PagedAlert, Reason, Turn};
 
 use super::audience::{Audience, Readers};
-use super::paging::{Call, Paging};
+use super::ledger::Ledger;
+use super::paging::{Call, Duty, Paging};
 use super::tracked::{Lookup, Rows};
-use super::{render, request};
+use super::turns::{Phones, Turns, in_room};
+use super::{cover, render, request};
 use crate::feature::alert::{Alerts, person};
 use crate::feature::notify::{EVERYONE_RATE, admit};
 use crate::state::{Outbox, RoomView};
@@ -34,6 +37,14 @@ struct Owed {
     /// The `due` of the last request.
     due: UnixMs,
     retry_at: Duration,
+    /// When the user was last summoned to pages that had fallen due before.
+    summoned_at: Duration,
+}
+
+impl Owed {
+    fn since(after: UnixMs) -> Self {
+        Self { after, reached: after, due: after, retry_at: Duration::ZERO, summoned_at: Duration::ZERO }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -47,15 +58,17 @@ pub(super) struct Pages {
     /// Limits the notifications for the people whom an alert does not name.
     bystanders: Gcra,
     pub lookup: Lookup,
+    pub turns: Turns,
 }
 
-/// What some users get. `shown` is an index of the attempts.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+/// What some users get. `shown` and `covered` are indexes of the attempts.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 struct Summons {
     call: Call,
     shown: usize,
-    count: u64,
     due: UnixMs,
+    shared_phone: Turn,
+    covered: Vec<usize>,
 }
 
 impl Summons {
@@ -66,8 +79,8 @@ impl Summons {
         let rank =
             |&(at, call): &(usize, Call)| (attempts[at].attempt.number == 1, attempts[at].is_message(), call, at);
         let (shown, call) = calls.clone().max_by_key(rank)?;
-        let (newest, _) = calls.clone().next_back()?;
-        Some(Self { call, shown, count: calls.count() as u64, due: attempts[newest].attempt.due })
+        let covered: Vec<_> = calls.map(|(at, _)| at).collect();
+        Some(Self { call, shown, due: attempts[*covered.last()?].attempt.due, shared_phone: Turn::Now, covered })
     }
 }
 
@@ -105,6 +118,25 @@ impl Pages {
         }
     }
 
+    /// Owes `users` the current pages, from the oldest that `is_wanted`, although they have fallen due earlier.
+    pub(super) fn summon<'a>(
+        &mut self,
+        users: impl IntoIterator<Item = &'a BareJid>,
+        alerts: &Alerts,
+        is_wanted: impl Fn(&Attempt) -> bool,
+        now: Duration,
+    ) {
+        let mut users = users.into_iter().peekable();
+        let oldest = users.peek().and_then(|_| alerts.schedule().due_after(UnixMs(0)).find(is_wanted));
+        let Some(oldest) = oldest else { return };
+        let after = oldest.due.minus(Duration::from_millis(1)).min(self.requested);
+        for user in users {
+            let after = self.owed.get(user).map_or(after, |owed| owed.after.min(after));
+            self.owed.insert(user.clone(), Owed { summoned_at: now, ..Owed::since(after) });
+        }
+        self.note_change();
+    }
+
     fn note_change(&mut self) {
         self.next_retry = self.owed.values().map(|owed| owed.retry_at).min();
         self.has_progress = true;
@@ -116,7 +148,14 @@ impl Pages {
             .then(|| self.owed.values().map(|owed| owed.after).fold(self.requested, UnixMs::min))
     }
 
-    pub(super) fn send_due(&mut self, alerts: &mut Alerts, readers: Readers<'_>, outbox: &mut Outbox) {
+    pub(super) fn send_due(
+        &mut self,
+        alerts: &mut Alerts,
+        duty: &Duty,
+        ledger: &Ledger,
+        readers: Readers<'_>,
+        outbox: &mut Outbox,
+    ) {
         let view = readers.view;
         let now = view.now.mono;
         if self.deadline(alerts).is_none_or(|due| due > now) {
@@ -127,8 +166,8 @@ impl Pages {
         }
         let oldest = self.owed.values().map(|owed| owed.after).fold(self.requested, UnixMs::min);
         let attempts: Vec<_> =
-            alerts.schedule().due_after(oldest).filter_map(|it| Paging::new(it, alerts.set(), readers)).collect();
-        let (plan, settled) = self.plan(&attempts, readers);
+            alerts.schedule().due_after(oldest).filter_map(|it| Paging::new(it, alerts.set(), duty, readers)).collect();
+        let (plan, settled) = self.plan(&attempts, ledger, readers);
         let wanted = plan.keys().map(|summons| &attempts[summons.shown]).filter(|shown| shown.is_message());
         let wanted = wanted.filter_map(|shown| alerts.newest_version(shown.attempt.id)).collect();
         let Some(rows) = self.lookup.poll(&wanted, view, outbox) else { return };
@@ -137,37 +176,35 @@ impl Pages {
         let informs_bystanders =
             plan.keys().any(|it| it.call == Call::Ordinary) && admit(&mut self.bystanders, EVERYONE_RATE, now);
         for (summons, recipients) in plan {
-            let notification = render_summons(summons, &attempts[summons.shown], alerts, &rows, view);
+            let notification = render_summons(&summons, &attempts, alerts, &rows, view);
             if summons.call != Call::Ordinary {
                 for (user, _) in &recipients {
-                    let after = self.owed.get(user).map_or(self.requested, |owed| owed.after);
-                    let reached = self.owed.get(user).map_or(after, |owed| owed.reached);
-                    self.owed.insert(
-                        user.clone(),
-                        Owed { after, reached, due: summons.due, retry_at: now + REPORT_TIMEOUT },
-                    );
+                    let owed = self.owed.entry(user.clone()).or_insert(Owed::since(self.requested));
+                    owed.due = summons.due;
+                    owed.retry_at = now + REPORT_TIMEOUT;
                 }
-                request(view, notification, Some(summons.due), recipients, outbox);
+                request(readers, notification, Some(summons.due), recipients, outbox);
             } else if informs_bystanders {
-                request(view, notification, None, recipients, outbox);
+                request(readers, notification, None, recipients, outbox);
             }
         }
         self.requested = alerts.schedule().until();
+        self.turns.note_request(self.requested, now);
         self.note_change();
     }
 
     /// Returns what to request for whom, and the users who are no longer owed a page.
-    fn plan(&self, attempts: &[Paging<'_>], readers: Readers<'_>) -> (Plan, BTreeSet<BareJid>) {
+    fn plan(&self, attempts: &[Paging<'_>], ledger: &Ledger, readers: Readers<'_>) -> (Plan, BTreeSet<BareJid>) {
         let view = readers.view;
         let is_new = |at: usize| attempts[at].attempt.due > self.requested;
         let has_news = attempts.last().is_some_and(|newest| newest.attempt.due > self.requested);
         let mut users = if attempts.is_empty() { BTreeSet::new() } else { readers.among(&Audience::Everyone) };
-        let named: BTreeSet<_> =
-            attempts.iter().flat_map(|it| &it.alert.details.named).map(|named| &named.jid).collect();
+        let named: BTreeSet<_> = attempts.iter().flat_map(|it| it.named).map(|named| &named.jid).collect();
         let outsiders: BTreeSet<_> =
             named.into_iter().filter(|user| !users.contains(*user) && readers.is_reached_by_mention(user)).collect();
         users.extend(outsiders.iter().copied().cloned());
 
+        let phones = Phones::of(view.info);
         let mut plan = Plan::new();
         let mut settled: BTreeSet<_> = self.owed.keys().filter(|user| !users.contains(*user)).cloned().collect();
         for user in users {
@@ -191,7 +228,18 @@ impl Pages {
             if page.is_none() && owed.is_some() {
                 settled.insert(user.clone());
             }
-            let page = page.filter(|page| page.due > self.requested || is_retry_due);
+            let mut page = page.filter(|page| page.due > self.requested || is_retry_due);
+            if let (Some(page), Some(phone)) = (&mut page, phones.get(&user)) {
+                let is_unheard = |at: usize, call| call != Call::Ordinary && !ledger.has_rung(phone, &attempts[at]);
+                let since = owed.map_or(Duration::ZERO, |owed| owed.summoned_at);
+                let wait =
+                    |unheard: &Summons| self.turns.wait(attempts[unheard.covered[0]].attempt.due, since, readers);
+                match Summons::of(&calls, attempts, is_unheard).map(|unheard| (wait(&unheard), unheard)) {
+                    Some((Duration::ZERO, unheard)) => *page = Summons { due: page.due, ..unheard },
+                    Some((wait, _)) => page.shared_phone = Turn::After(wait),
+                    None => page.shared_phone = Turn::Taken,
+                }
+            }
             for summons in page.into_iter().chain(ordinary) {
                 let is_personal = summons.call == Call::NamedPage || is_conversation(view.info.jid());
                 let reason = if is_personal { Reason::Personal } else { readers.reason(&Audience::Everyone, &user) };
@@ -210,13 +258,25 @@ fn scheduled(alerts: &Alerts) -> Option<Duration> {
 }
 
 fn render_summons(
-    summons: Summons,
-    shown: &Paging<'_>,
+    summons: &Summons,
+    attempts: &[Paging<'_>],
     alerts: &Alerts,
     rows: &Rows,
     view: RoomView<'_>,
 ) -> Notification {
+    let shown = &attempts[summons.shown];
     let id = shown.attempt.id;
+    let alert = (summons.call != Call::Ordinary).then(|| {
+        let covered: Vec<_> = summons.covered.iter().map(|at| &attempts[*at]).collect();
+        PagedAlert {
+            scope: cover::button(&covered, alerts.set()),
+            sequence: in_room(view.info, &format!("{id} {}", shown.round)).to_string(),
+            name: shown.alert.details.name.clone(),
+            has_ended: false,
+            attempts: cover::attempts(&covered, alerts.set()),
+            shared_phone: summons.shared_phone,
+        }
+    });
     let logged = alerts.newest_version(id).and_then(|position| rows.get(&position)?.as_deref());
     let content = logged.and_then(|logged| render::logged_message(view, logged));
     Notification {
@@ -224,7 +284,8 @@ fn render_summons(
         is_urgent: summons.call != Call::Ordinary,
         names_recipient: summons.call == Call::NamedPage,
         attempt: shown.attempt.number.try_into().unwrap_or(u8::MAX),
-        count: summons.count,
+        count: summons.covered.len() as u64,
+        alert,
         ..content.unwrap_or_else(|| render::alert(view, &shown.alert.details))
     }
 }

@@ -160,7 +160,7 @@ impl Federation<'_> {
             // No declaration loads this room, and it must stay joined.
             || self.room.info.policy().has_uplink_from_form()
             || self.room.conversation().is_conversation_busy()
-            || self.room.info.config().expects_heartbeat()
+            || self.room.info.config().can_page()
             || crate::feature::alert::keeps_loaded(self.room)
             || crate::feature::retract::has_hidden_texts(self.room)
             || self.room.federation.sharing.has_unstored_bans()

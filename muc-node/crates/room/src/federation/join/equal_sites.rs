@@ -19,6 +19,9 @@ pub(in crate::federation) struct Relayed {
     /// Includes the sites that this site's list lacks, because the peer does not repeat them when the list grows.
     by_peer: BTreeSet<BareJid>,
     by_this_room: Vec<BareJid>,
+    /// The people whom the sites on the peer's side can page, and those on this room's side.
+    pageable_by_peer: Option<BTreeSet<u64>>,
+    pageable_by_this_room: Option<BTreeSet<u64>>,
 }
 
 impl Joins<'_> {
@@ -45,6 +48,7 @@ impl Joins<'_> {
         let connected = self.equal_peers(|it| it.state() == PeeringState::Up);
         for peer in &connected {
             self.announce_relayed_sites(peer, &connected);
+            self.announce_pageable(peer, &connected);
         }
         let relayed = self.room.federation.relayed_rooms(self.policy()).map(|(room, _)| room.clone());
         let tree = relayed.chain(connected).collect();
@@ -75,6 +79,29 @@ impl Joins<'_> {
         self.room.announcements().announce(peer, Announcement::Relayed(rooms));
     }
 
+    fn announce_pageable(&mut self, peer: &BareJid, connected: &[BareJid]) {
+        let Some(own) = self.room.features.push.pageable_keys() else { return };
+        let others = connected.iter().filter(|other| *other != peer);
+        let others = others.filter_map(|it| self.room.federation.peering(it)?.parts.relayed.pageable_by_peer.as_ref());
+        let keys = others.fold(own.clone(), |all, more| &all | more);
+        let keys: BTreeSet<_> = keys.into_iter().take(Announcement::MAX_PAGEABLE).collect();
+        if let Some(peering) = self.room.federation.peering_mut(peer)
+            && peering.parts.relayed.pageable_by_this_room.as_ref() != Some(&keys)
+        {
+            peering.parts.relayed.pageable_by_this_room = Some(keys.clone());
+            self.room.announcements().announce(peer, Announcement::Pageable(keys));
+        }
+    }
+
+    /// Handles `<pageable/>`.
+    pub(in crate::federation) fn handle_pageable(&mut self, peer: &BareJid, keys: &BTreeSet<u64>) {
+        if self.policy().is_equal(peer)
+            && let Some(peering) = self.room.federation.peering_mut(peer)
+        {
+            peering.parts.relayed.pageable_by_peer = Some(keys.clone());
+        }
+    }
+
     /// Handles `<relaying/>`.
     pub(in crate::federation) fn handle_relayed_sites(&mut self, peer: &BareJid, rooms: &[BareJid]) {
         if self.policy().is_equal(peer)
@@ -87,6 +114,16 @@ impl Joins<'_> {
 }
 
 impl FederationState {
+    /// Each connected room of an equal site, and the people whom its side can page, once it has announced them.
+    pub(crate) fn equal_neighbours<'a>(
+        &'a self,
+        policy: Policy<'a>,
+    ) -> impl Iterator<Item = (&'a BareJid, Option<&'a BTreeSet<u64>>)> {
+        let connected =
+            self.peerings().filter(move |(peer, it)| it.state() == PeeringState::Up && policy.is_equal(peer));
+        connected.map(|(peer, peering)| (peer, peering.parts.relayed.pageable_by_peer.as_ref()))
+    }
+
     /// The rooms of equal sites that take part through another one, each with the direction of that peering.
     pub(crate) fn relayed_rooms<'a>(&'a self, policy: Policy<'a>) -> impl Iterator<Item = (&'a BareJid, Direction)> {
         let connected = self.peerings.values().filter(|peering| peering.state() == PeeringState::Up);
