@@ -3,11 +3,13 @@
 mod data;
 mod logins;
 mod notifications;
+mod phones;
 mod positions;
 mod references;
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use jid::FullJid;
 use rsasl::prelude::{Mechname, SASLClient, SASLConfig};
@@ -42,6 +44,9 @@ struct Recorder {
     reports: Mutex<Vec<PageReport>>,
     unknown_groups: Mutex<UnknownGroups>,
     checked_phones: Mutex<CheckedPhones>,
+    /// What the equal sites have sent.
+    received_phones: Mutex<Phones>,
+    lacks_phones: AtomicBool,
 }
 
 impl Host for Recorder {
@@ -88,7 +93,9 @@ impl Host for Recorder {
     }
 
     fn exchange_phones(&self, _: Phones, _: bool) -> BoxFuture<'_, PhoneNews> {
-        Box::pin(async { PhoneNews { is_current: true, ..PhoneNews::default() } })
+        let received = std::mem::take(&mut *self.received_phones.lock().unwrap());
+        let is_current = !self.lacks_phones.load(Ordering::Relaxed);
+        Box::pin(async move { PhoneNews { received, is_current } })
     }
 
     fn report_omitted_bookmarks(&self, _: Vec<BareJid>) {}
@@ -186,7 +193,11 @@ impl Site {
     }
 
     fn node(&self) -> Node {
-        let host = Arc::new(Recorder::default());
+        self.node_with(Recorder::default())
+    }
+
+    fn node_with(&self, host: Recorder) -> Node {
+        let host = Arc::new(host);
         let (accounts, threads) = Accounts::start(self, self.settings.subscribe(), host.clone(), |_| async {}).unwrap();
         Node { accounts, host, _threads: threads }
     }

@@ -2,6 +2,7 @@
 
 mod admin;
 mod callback;
+mod equal_sites;
 mod mock;
 mod profiles;
 mod providers;

@@ -139,7 +139,8 @@ pub(crate) fn login(
     follow_choices(tx, &row.name)
 }
 
-/// Like [`login`]. A refresh that changes nothing is shared only after half of the last check's validity.
+/// Like [`login`]. A refresh that changes nothing is shared only after half of the last check's validity. A new token
+/// counts as a change, so that [`reject`] can recognise a restored one.
 pub(crate) fn refresh(
     tx: &mut Transaction<'_>,
     before: &AccountRow,
@@ -150,7 +151,7 @@ pub(crate) fn refresh(
         let is_stale = old.is_rejected || old.due.0.since(new.at) < new.due.0.since(new.at) / 2;
         // Two sites may get different groups from the provider, and must not overwrite each other in turns.
         let is_changed = if old.site == new.site {
-            old.groups != new.groups || new.due.0 < old.due.0
+            old.groups != new.groups || new.due.0 < old.due.0 || before.refresh_token != row.refresh_token
         } else {
             before.groups != row.groups && old.groups != new.groups
         };

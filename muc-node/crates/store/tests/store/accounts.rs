@@ -8,6 +8,7 @@ use std::thread;
 
 use tempfile::TempDir;
 use warren_model::clock_guard::SiteTime;
+use warren_model::phone::Phone;
 use warren_model::rows::Tombstone;
 use warren_model::{
     Affiliation, AffiliationRow, ArchiveRef, Lane, LoadLimits, Query, QueryResult, RoomId, Row, Secret, Seq, UnixMs,
@@ -80,6 +81,7 @@ fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
     inbox_pages_cover_all_accounts(connect);
     endpoint_belongs_to_one_session_and_ends_with_it(connect);
     link_usage_adds_up_per_peer_and_day(connect);
+    phones_are_listed_by_their_last_change(connect);
     let lane = backend.take_over(Incarnation(1), NOW).unwrap().lane;
     let mut commit = |work: Work| {
         backend.commit(lane, &[work]).unwrap();
@@ -88,6 +90,18 @@ fn suite(backend: &mut dyn Backend, connect: Connect<'_>) {
     references_follow_their_room(&mut commit, connect);
     bulk_queries_return_each_row_once(connect);
     tombstone_is_kept_whatever_the_clocks_show(backend, lane, connect);
+}
+
+fn phones_are_listed_by_their_last_change(connect: Connect<'_>) {
+    let store = &mut connect();
+    let mut barred = Phone::default();
+    barred.barred.set(true, NOW);
+    write(store, |tx| ["a", "b"].iter().try_for_each(|key| tx.put_phone(key, &Phone::default())));
+    let known = read(store, |db| db.meta()).version;
+    write(store, |tx| tx.put_phone("a", &barred));
+    assert_eq!(read(store, |db| db.phones_since(known)), [("a".to_owned(), barred)].into());
+    assert_eq!(read(store, |db| db.phones_since(0)).len(), 2);
+    assert_eq!(read(store, |db| db.phones(&["b".into(), "c".into()])), [("b".to_owned(), Phone::default())].into());
 }
 
 fn link_usage_adds_up_per_peer_and_day(connect: Connect<'_>) {
