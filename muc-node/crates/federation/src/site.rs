@@ -23,6 +23,8 @@ pub struct Site {
     pub home_domains: BTreeSet<Box<str>>,
     /// The other sites that may share rooms with this one, keyed by the domain of their room service.
     pub peers: BTreeMap<Box<str>, PeerConfig>,
+    /// The names of the equal sites, including this one, by the domain of their rooms.
+    pub equal_site_names: BTreeMap<Box<str>, Box<str>>,
     /// For each peer with the profile `Auto` and a measured bearer, the largest file that arrives quickly.
     pub quick_file_bytes: BTreeMap<Box<str>, u64>,
     /// The [protocol number](crate::protocol) of each peer that has shown itself to be Warren.

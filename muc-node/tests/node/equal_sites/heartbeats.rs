@@ -56,7 +56,7 @@ async fn expect_alert(company: &Company, sites: &[usize], subject: usize, cause:
         .await;
         let [row] = &rows[..] else { panic!("{rows:?}") };
         let name = row["name"].as_str().unwrap();
-        assert!(name.contains(subject) && row.to_string().contains(cause) && row["state"] == "paging", "{row}");
+        assert!(name.starts_with(subject) && row.to_string().contains(cause) && row["state"] == "paging", "{row}");
         ids.insert(row["id"].to_string());
     }
     assert_eq!(ids.len(), 1, "{ids:?}");
@@ -134,7 +134,7 @@ mod system {
         company.fleet.sites[EAST].kill().await;
         let page = service.next_within(REQUIRED).await.expect("a page");
         println!("paged {:?} after the loss", lost.elapsed());
-        assert!(page.payload.to_string().contains("is silent"), "{}", page.payload);
+        assert!(page.payload.to_string().contains("east is silent"), "{}", page.payload);
         expect_alert(&company, &others(EAST), EAST, "does not respond").await;
 
         company.rebuild(EAST).await;

@@ -287,10 +287,12 @@ fn build_site(
     file_key: Secret,
 ) -> Site {
     let service = registry.service(domain);
+    let equal_sites = service.and_then(|service| service.equal_sites.as_ref()).into_iter().flat_map(|it| &it.sites);
     Site {
         domain: domain.into(),
         home_domains: service.map(|service| service.home_domains.clone()).unwrap_or_default(),
         peers: peers::effective(service, registry.peers(), standbys),
+        equal_site_names: equal_sites.map(|site| (site.domain.clone(), site.name.clone())).collect(),
         quick_file_bytes: BTreeMap::new(),
         timers: service.map(|service| service.timers).unwrap_or_default(),
         limits: service.map(|service| service.limits).unwrap_or_default(),

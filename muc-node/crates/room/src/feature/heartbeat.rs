@@ -202,12 +202,16 @@ fn log_ends(room: &mut Room) {
 fn log(room: &mut Room, conclude: impl FnOnce(Review<'_>, Option<&Watch>) -> Vec<Batch>) {
     let Some(source) = source(&room.info).filter(|_| !webhook::refuses_messages(room)) else { return };
     let site = room.info.site();
+    let site_name = |domain: &str| match site.equal_site_names.get(domain) {
+        Some(name) => name.to_string(),
+        None => site.people.site_name(domain).to_owned(),
+    };
     let review = Review {
         set: room.features.alerts.set(),
         domain: &site.domain,
         webhooks: &room.info.config().clients.webhooks,
         source: &source,
-        site_name: &|domain| site.people.site_name(domain).to_owned(),
+        site_name: &site_name,
         now: room.outbox.now(),
     };
     for batch in conclude(review, room.features.heartbeats.watch.as_ref()) {

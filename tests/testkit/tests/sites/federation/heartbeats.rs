@@ -229,7 +229,7 @@ fn single_site_reports_its_own_heartbeat_until_the_manifest_drops_it() {
     // Only the site's own timers may load the room.
     clusters.network.advance(3 * MINUTE);
     assert_eq!(clusters.first_pages(0), 1);
-    assert_eq!(clusters.open(0), [silent(0)]);
+    assert_eq!(clusters.open(0), ["rooms.s0.lit is silent"]);
     clusters.configure(0, None);
     assert_eq!(clusters.open(0), NOTHING);
 }

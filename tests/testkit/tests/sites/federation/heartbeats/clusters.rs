@@ -36,11 +36,11 @@ fn accounts(site: usize) -> String {
 }
 
 pub fn silent(site: usize) -> String {
-    format!("{} is silent", domain(site))
+    format!("s{site} is silent")
 }
 
 pub fn isolated(site: usize) -> String {
-    format!("{} reaches no other site", domain(site))
+    format!("s{site} reaches no other site")
 }
 
 impl Clusters {
