@@ -172,15 +172,23 @@ fn check_forged_stanzas(history: &History, site: usize, visits: &Visits<'_>, fin
 /// Checks that an occupant who joined on `site` is kicked or banned only at the request of a room owner on any site.
 fn check_removals(history: &History, site: usize, findings: &mut Findings) {
     let removed = |entry: &&Entry| entry.kind == EntryKind::Removed;
-    for entry in history.sites[site].log.iter().filter(removed).filter(|entry| !entry.remote) {
-        let requested = history.admin_requests.iter().any(|request| {
+    let is_requested = |site: usize, entry: &Entry| {
+        history.admin_requests.iter().any(|request| {
             let is_target = match &request.command {
                 AdminCommand::Ban(user) => user == bare(&entry.jid),
                 AdminCommand::Kick(nick) => *nick == entry.nick,
                 AdminCommand::Unban(_) => false,
             };
             request.site == site && is_target && request.head_at_request < entry.seq
-        });
+        })
+    };
+    for entry in history.sites[site].log.iter().filter(removed).filter(|entry| !entry.remote) {
+        // A relay passes a kick on without logging it, and may learn of its result only from a sync.
+        let is_removed_by = |other: usize| {
+            let mut removals = history.sites[other].log.iter().filter(removed);
+            removals.any(|it| it.remote && it.jid == entry.jid && is_requested(other, it))
+        };
+        let requested = is_requested(site, entry) || history.tree.sites().any(is_removed_by);
         let peers = history.tree.peers(site).into_iter().map(|peer| &history.sites[peer]);
         let elsewhere = peers.flat_map(|peer| peer.log.iter().chain(&peer.lost_tail)).filter(removed);
         if !requested && !elsewhere.into_iter().any(|other| other.remote && other.jid == entry.jid) {

@@ -218,6 +218,12 @@ fn message_of_a_lost_commit_returns_to_the_archive() {
 }
 
 #[test]
+fn kick_crosses_a_relay_during_its_sync() {
+    let violations = run_plan(Plan { files: true, ..Plan::with_tree(1_799_181_405_038) }, None, false).violations;
+    assert!(violations.is_empty(), "{violations:?}");
+}
+
+#[test]
 fn rare_races_with_delivery_status_pass() {
     for (seed, race) in [
         (1_800_800_092, "a node crashes after a user has joined during a store outage"),
