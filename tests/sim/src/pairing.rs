@@ -294,6 +294,11 @@ mod tests {
     }
 
     #[test]
+    fn restored_hub_replaces_a_rotation_that_its_first_key_outranks() {
+        super::run(1_799_181_405_027).unwrap();
+    }
+
+    #[test]
     fn pairings_survive_losses_and_admit_no_intruder() {
         let seeds = std::env::var_os("PAIRING_SEEDS").map_or(30, |seeds| seeds.to_str().unwrap().parse().unwrap());
         for seed in 0..seeds {

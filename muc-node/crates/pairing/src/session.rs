@@ -305,9 +305,7 @@ fn known(trust: &Trust) -> Vec<Statement> {
 /// The statements that `site` should keep, the most important first. The standby leads, because the first statement of
 /// a new key ends [`Record::interim_standby`].
 pub(crate) fn statements_for<'a>(all: impl Iterator<Item = &'a Statement>, site: &Statement) -> Vec<&'a Statement> {
-    let min_version = if site.is_standby() { 1 } else { 2 };
-    let is_kept =
-        |it: &&Statement| it.id == site.id || it.is_revoked || it.version >= min_version || it.appointment.is_some();
+    let is_kept = |it: &&Statement| it.id == site.id || it.concerns_fleet() || site.is_standby() && it.version > 0;
     let mut statements: Vec<_> = all.filter(is_kept).collect();
     statements.sort_by_key(|statement| (!statement.is_standby(), statement.id != site.id, !statement.is_revoked));
     statements.truncate(MAX_KEPT_STATEMENTS);

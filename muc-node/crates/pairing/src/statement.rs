@@ -13,6 +13,7 @@ const MAX_HISTORY_ENTRIES: usize = 52;
 pub(crate) const MAX_REPLACED_KEYS: usize = 4;
 /// The start of a key's hash that identifies it once it is replaced.
 const KEY_ID_BYTES: usize = 16;
+const FIRST_ROTATED_VERSION: u64 = 2;
 /// Leaves room for further fields, within the size of a frame before authentication.
 const MAX_STATEMENT_BYTES: usize = 1024;
 
@@ -28,7 +29,7 @@ pub(crate) struct Statement {
     /// The hash of the trusted key. Empty before the first connection, and after a revocation.
     #[prost(bytes = "vec", tag = "2")]
     key: Vec<u8>,
-    /// The number of keys that the pairing has had.
+    /// The number of keys that the pairing has had. See also [`Self::displace`].
     #[prost(uint64, tag = "3")]
     pub version: u64,
     /// When each of them was accepted, in Unix milliseconds.
@@ -67,6 +68,18 @@ impl Statement {
 
     pub fn is_standby(&self) -> bool {
         self.appointment.as_ref().is_some_and(|appointment| !appointment.addresses.is_empty())
+    }
+
+    /// Whether every site keeps this statement, and not only the standby and the site that it is about.
+    pub fn concerns_fleet(&self) -> bool {
+        self.is_revoked || self.version >= FIRST_ROTATED_VERSION || self.appointment.is_some()
+    }
+
+    /// Makes this statement, which has won against `other`, reach all the sites that keep `other`.
+    pub fn displace(&mut self, other: &Self) {
+        if other.concerns_fleet() && !self.concerns_fleet() {
+            self.version = FIRST_ROTATED_VERSION;
+        }
     }
 
     /// Trusts `pin` from now on. Returns whether that is a change.
@@ -210,6 +223,18 @@ mod tests {
         check(&[(1, 10), (2, 20)], &[(1, 10), (8, 30), (9, 40)], &[(1, 10), (2, 20)]);
         // A site has returned to an earlier key.
         check(&[(1, 10), (2, 20), (1, 30)], &[(1, 10), (2, 20)], &[(1, 10), (2, 20), (1, 30)]);
+    }
+
+    #[test]
+    fn first_key_that_wins_against_a_rotation_reaches_the_sites_that_keep_it() {
+        let first = statement(&[(2, 10)]);
+        let rotated = statement(&[(1, 20), (2, 20)]);
+        for (stored, received) in [(&first, &rotated), (&rotated, &first)] {
+            let mut record = crate::trust::Record { statement: stored.clone(), ..Default::default() };
+            record.adopt(received);
+            assert!(record.statement.concerns_fleet() && record.statement.supersedes(&rotated));
+            assert_eq!(record.statement.history, [10]);
+        }
     }
 
     #[test]

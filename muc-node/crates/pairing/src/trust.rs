@@ -113,7 +113,9 @@ impl Record {
     }
 
     pub fn adopt(&mut self, statement: &Statement) {
-        let merged = self.statement.merge_with_past(statement, &self.key_ids);
+        let mut merged = self.statement.merge_with_past(statement, &self.key_ids);
+        merged.displace(statement);
+        merged.displace(&self.statement);
         if merged.pin() != self.statement.pin() {
             self.void_statements();
         }
