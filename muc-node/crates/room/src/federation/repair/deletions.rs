@@ -36,10 +36,13 @@ impl Repair<'_> {
         self.archive_cutoff().unwrap_or_default().max(after(trimmed.max(self.archive_index().omitted_through)))
     }
 
-    /// An administrator who trusts a source for a recovery also asks for the messages of a destroyed room.
+    /// An administrator who trusts a source for a recovery also asks for the messages of a destroyed room. The copy of a
+    /// user's room is also deleted when its last member leaves, so only its source knows where the room begins.
     fn created_at(&self, source: &BareJid, pull: &Pull) -> UnixMs {
         let is_requested = pull.is_called() && self.is_trusted_source(source);
-        if is_requested { UnixMs(0) } else { self.room.federation.lineage.first_own_stamp() }
+        let shares = self.room.info.shares();
+        let is_decided_by_source = shares.is_invited_copy() && shares.source() == Some(source);
+        if is_requested || is_decided_by_source { UnixMs(0) } else { self.room.federation.lineage.first_own_stamp() }
     }
 
     /// The time of the oldest message that the room would take from `source`.

@@ -294,6 +294,23 @@ fn users_room_delivers_what_the_lost_hub_had_acknowledged() {
 }
 
 #[test]
+fn copy_that_was_just_deleted_and_shared_again_gets_what_the_lost_hub_had_acknowledged() {
+    let mut fleet = fleet_with_shared_room();
+    fleet.set_affiliation(ANN, "plans", "bob@s2.lit", "none");
+    fleet.wait(10);
+    assert!(fleet.stored(BOB.0, COPY).is_none());
+    fleet.invite(ANN, "plans", "bob@s2.lit");
+    fleet.wait(10);
+    fleet.offline.insert(BOB.0);
+    (0..60).for_each(|n| fleet.say(ANN, "plans", &format!("stranded {n}")));
+    replace_hub(&mut fleet, SPARE);
+    fleet.offline.remove(&BOB.0);
+    recover(&mut fleet, SPARE, &[], Some(HUB));
+    fleet.wait(120);
+    assert_counts(&mut fleet, BOB.0, COPY, &[("stranded", 60)]);
+}
+
+#[test]
 fn recovery_is_complete_without_a_copy_whose_last_member_was_removed_meanwhile() {
     let mut fleet = fleet_with_shared_room();
     fleet.invite(ANN, "plans", "bob@s3.lit");
