@@ -15,6 +15,7 @@ mod listener;
 mod logins;
 mod push_services;
 mod readiness;
+mod room_api;
 mod site;
 mod subscriptions;
 pub mod urgent_push;

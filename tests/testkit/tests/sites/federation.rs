@@ -7,6 +7,7 @@ mod gaps;
 mod heartbeats;
 mod link;
 mod link_timers;
+mod on_call;
 mod overtaking;
 mod recall;
 mod reconnect;

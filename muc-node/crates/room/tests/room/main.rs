@@ -27,6 +27,7 @@ mod listings;
 mod members;
 mod mentions;
 mod notify;
+mod on_call;
 mod openfire;
 mod oversight;
 mod overtaking;
