@@ -4,7 +4,7 @@ use serde::Serialize;
 use warren_model::{LogKind, LogRow};
 use warren_room::ids::Keys;
 use warren_room::payload::{Cause, Payload};
-use warren_room::{Moderation, notice_type};
+use warren_room::{Moderation, Paged, notice_type};
 use warren_xmpp::{Content, ns};
 
 /// One log entry. The field names are a public interface, because programs parse the JSON.
@@ -66,6 +66,9 @@ pub struct Entry {
     /// The author's responses to alerts.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     marks: Vec<Mark>,
+    /// Whom the entry's site has paged, as a sentence.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    paged: Option<String>,
     /// The status codes of a configuration change.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     codes: Vec<u16>,
@@ -114,6 +117,7 @@ impl Entry {
             |list| Some(content.find(list, ns::WARREN_ALERTS)?.children().iter().count()).filter(|count| *count > 0);
         self.firing = count("firing");
         self.resolved = count("resolved");
+        self.paged = Paged::parse(content).map(|paged| paged.to_string());
         self.marks.extend(content.iter().filter_map(|child| {
             let kind =
                 ["acknowledged", "withdrawn", "closed"].into_iter().find(|kind| child.is(kind, ns::WARREN_ALERTS))?;

@@ -84,6 +84,7 @@ struct Entry {
     firing: Option<u64>,
     resolved: Option<u64>,
     marks: Vec<Mark>,
+    paged: Option<String>,
     codes: Vec<u16>,
     unreadable: bool,
 }
@@ -101,7 +102,7 @@ impl fmt::Display for Entry {
         if let Some(new) = &self.new_nick {
             write!(f, " is now {}", SingleLine(new))?;
         }
-        if let Some(body) = &self.body {
+        if let Some(body) = self.body.as_ref().or(self.paged.as_ref()) {
             write!(f, ": {}", SingleLine(body))?;
         }
         if let (None, Some(mark)) = (&self.body, self.marks.first()) {
@@ -186,6 +187,7 @@ mod tests {
             ),
             (json!({"moderated": "m6", "reason": "Rude"}), "Alice  takes-down=m6 reason=\"Rude\""),
             (json!({"retracted": true, "field_of_a_later_release": 1}), "Alice  retracted"),
+            (json!({"paged": "Paged Ann"}), "Alice: Paged Ann "),
             (json!({"firing": 3, "resolved": 1}), "Alice  firing=3 resolved=1"),
             (json!({"marks": [{"kind": "closed", "scope": "a1"}]}), "Alice has closed an alert  closed=a1"),
             (

@@ -2,9 +2,10 @@
 
 use anyhow::ensure;
 use serde_json::{Value, json};
+use warren_testkit::push::PushService;
 use warren_testkit::site::SERVICE_FILE;
 
-use super::client::{Response, http};
+use super::client::{Response, http, submit};
 use super::site::{ROOM, TOKEN, WebSite};
 use crate::common::retry;
 
@@ -18,7 +19,12 @@ fn secret(name: &str, token: &str) -> String {
 
 /// The rooms `ops` and `db` each have a token, and `lobby` has none.
 async fn start() -> WebSite {
-    let site = WebSite::on_loopback("").await;
+    start_with("").await
+}
+
+async fn start_with(clients: &str) -> WebSite {
+    let clients = format!("publicUrl: 'http://localhost:PORT', requireTls: false, {clients}");
+    let site = WebSite::start_with(None, &clients, &[], "", &[("NO_PROXY", "*")]).await;
     let api = |name| format!("api: {{tokenSecretRef: {{name: {name}, key: token}}}}");
     site.write("ops-api.yaml", &secret("ops-api", OPS));
     site.write("db-api.yaml", &secret("db-api", DB));
@@ -121,12 +127,15 @@ async fn scheduler_and_administrator_hand_over() {
 
 #[tokio::test]
 async fn timeline_has_the_incident_in_order() {
-    let site = start().await;
+    let ntfy = PushService::start().await;
+    let site = start_with(&format!("notifications: {{ntfy: {{url: '{}'}}}}", ntfy.origin())).await;
+    assert_eq!(submit(site.addr, "/account", &site.log_in().await, "ntfy=on").await.status, 303);
     let mut ann = site.occupant().await;
     let say = |body: &str| format!("<message to='{ROOM}' type='groupchat'><body>{body}</body></message>");
     ann.send(&say("/oncall me")).await.unwrap();
     ann.skip_to("Ann is on call.").await;
     report(&site, "firing").await;
+    site.wait_for("log ops", "Paged Ann").await;
     let alerts = call(&site, "GET /api/rooms/ops/alerts", OPS, "").await.json();
     assert_eq!([&alerts["alerts"][0]["name"], &alerts["alerts"][0]["state"]], ["DiskFull", "paging"]);
     ann.mark_alert(ROOM, "acknowledged", alerts["alerts"][0]["id"].as_str().unwrap()).await.unwrap();
@@ -143,6 +152,7 @@ async fn timeline_has_the_incident_in_order() {
         [
             "**Hand-over** Ann put Ann on call",
             "**Alert** Critical alert from example.test: DiskFull: \\<db\\_1\\>",
+            "**Page** Paged Ann: DiskFull",
             "**Response** Ann acknowledged DiskFull",
             "Ann: \\[see\\](https://a.test) \\*this\\*",
             "**End** Resolved: DiskFull: \\<db\\_1\\>",
@@ -151,8 +161,9 @@ async fn timeline_has_the_incident_in_order() {
     let timeline = call(&site, "GET /api/rooms/ops/timeline", OPS, "").await.json();
     let events = timeline["events"].as_array().unwrap();
     let kinds: Vec<_> = events.iter().map(|event| &event["kind"]).collect();
-    assert_eq!(kinds, ["handOver", "alert", "acknowledged", "message", "resolved"]);
-    assert_eq!(events[2]["alerts"][0], alerts["alerts"][0]["id"]);
+    assert_eq!(kinds, ["handOver", "alert", "page", "acknowledged", "message", "resolved"]);
+    assert_eq!(events[2]["people"], json!(["Ann"]));
+    assert_eq!(events[3]["alerts"][0], alerts["alerts"][0]["id"]);
     assert!(site.ok("log ops").await.contains("Ann has acknowledged an alert"));
 
     for query in ["from=yesterday", "format=pdf", "since=2027-01-01", "cursor=1", "from=2027-01-02&to=2027-01-01"] {

@@ -90,6 +90,8 @@ pub struct HandOver {
     pub user: Option<BareJid>,
     /// The name that the room shows for `user`.
     pub name: String,
+    /// The version at which the duty began. A confirmation of the same person keeps it.
+    pub since: UnixMs,
 }
 
 impl Announcement {
@@ -110,6 +112,7 @@ impl Announcement {
             Topic::OnCall => Self::OnCall(HandOver {
                 version: UnixMs(element.attr("at")?.parse().ok()?),
                 user: element.attr("jid").map(|user| BareJid::new(&user)).transpose().ok()?,
+                since: UnixMs(element.attr("since")?.parse().ok()?),
                 name: clean_name(&element.text()),
             }),
             Topic::Relayed => Self::Relayed(parse_rooms(&element.text(), MAX_PATH_ROOMS)),
@@ -145,8 +148,9 @@ impl Announcement {
             Self::Pageable(keys) => {
                 element.text(&keys.iter().map(|key| format!("{key:x}")).collect::<Vec<_>>().join(" "))
             }
-            Self::OnCall(HandOver { version, user, name }) => element
+            Self::OnCall(HandOver { version, user, name, since }) => element
                 .attr("at", version.0.to_string())
+                .attr("since", since.0.to_string())
                 .attr_opt("jid", user.as_ref().map(|it| it.as_str()))
                 .text(name),
         }

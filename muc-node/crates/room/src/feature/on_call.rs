@@ -76,7 +76,8 @@ impl OnCallState {
     /// A hand-over that outdates every known one.
     fn next(&self, now: UnixMs, user: Option<BareJid>, name: String) -> HandOver {
         let after_latest = self.latest.as_ref().map(|latest| latest.version.plus(Duration::from_millis(1)));
-        HandOver { version: now.max(after_latest.unwrap_or_default()), user, name }
+        let version = now.max(after_latest.unwrap_or_default());
+        HandOver { version, user, name, since: version }
     }
 
     fn to_row(&self) -> Row {
@@ -94,7 +95,14 @@ fn store(room: &mut Room, hand_over: HandOver, logged: UnixMs) {
 
 fn next(room: &Room, user: Option<BareJid>) -> HandOver {
     let name = user.as_ref().map(|user| name_of(room.view(), user)).unwrap_or_default();
-    room.features.on_call.next(room.outbox.now().wall, user, name)
+    let state = &room.features.on_call;
+    let mut hand_over = state.next(room.outbox.now().wall, user, name);
+    if let Some(latest) = &state.latest
+        && state.is(&room.info, hand_over.user.as_ref())
+    {
+        hand_over.since = latest.since;
+    }
+    hand_over
 }
 
 fn to_element(hand_over: &HandOver) -> El {

@@ -201,7 +201,7 @@ pub(crate) fn send_due(room: &mut Room) {
     if next_request(room).is_some_and(|due| due <= room.outbox.now().mono) {
         let duty = Duty {
             person: reach::on_call(room).filter(|_| can_page_on_call(room)),
-            version: room.features.on_call.latest().map_or(0, |hand_over| hand_over.version.0),
+            version: room.features.on_call.latest().map_or(0, |hand_over| hand_over.since.0),
         };
         let Parts { view, federation, features, outbox } = room.split();
         let readers = Readers::new(view, federation);

@@ -8,7 +8,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use warren_alerts::{Arrival, Entry, Id, Mark, MarkKind, Person, Scope, Set, State, title};
-use warren_model::{LogKind, LogRow, UnixMs};
+use warren_model::{LogKind, LogRow, Seq, UnixMs};
 use warren_xmpp::{Content, ns};
 
 use super::wire;
@@ -16,7 +16,7 @@ use crate::feature::webhook::has_webhook_address;
 use crate::payload::Payload;
 use crate::render::contains;
 use crate::state::DecodedRow;
-use crate::{body, notice_type};
+use crate::{Paged, body, notice_type};
 
 /// The limits of one page.
 const MAX_EVENTS: usize = 1000;
@@ -72,6 +72,7 @@ pub struct Event {
 
 enum Step {
     Alert(Box<Entry>),
+    Page(Box<Paged>),
     Marks { kind: MarkKind, nick: String, scopes: Vec<Scope> },
 }
 
@@ -126,6 +127,7 @@ impl Timeline {
         // The text of a notification only repeats its alerts.
         let is_notification = !steps.is_empty()
             || content.find("firing", ns::WARREN_ALERTS).is_some_and(|firing| firing.attr("scope").is_some());
+        steps.extend(Paged::parse(&content).map(|paged| (time, Step::Page(Box::new(paged)))));
         for kind in [MarkKind::Acknowledged, MarkKind::Withdrawn, MarkKind::Closed] {
             let marks = wire::marks(&content).take(wire::MAX_MARKS).filter(|(other, ..)| *other == kind);
             let scopes: Vec<_> = marks.filter_map(|(_, scope, _)| scope).collect();
@@ -238,7 +240,7 @@ struct Replay {
 
 impl Replay {
     fn apply(&mut self, step: Step, at: UnixMs) -> Vec<Event> {
-        let arrival = Arrival { at, position: warren_model::Seq(0) };
+        let arrival = Arrival { at, position: Seq(0) };
         if self.set.is_oversized() {
             self.set.prune(at, None);
         }
@@ -248,6 +250,7 @@ impl Replay {
                 touched.sort_by_key(|id| self.set.state(*id).is_some_and(State::is_open));
                 touched.into_iter().filter_map(|id| self.change_of(id)).collect()
             }
+            Step::Page(paged) => vec![self.page(&paged)],
             Step::Marks { kind, nick, scopes } => vec![self.mark(kind, nick, &scopes, arrival)],
         };
         // Nothing stores this set.
@@ -272,21 +275,36 @@ impl Replay {
         Some(Event { kind, author, text, alerts: vec![id.to_string()], ..Event::default() })
     }
 
-    fn mark(&mut self, kind: MarkKind, nick: String, scopes: &[Scope], arrival: Arrival) -> Event {
-        let members = scopes.iter().flat_map(|scope| self.set.members(*scope)).map(|(id, _)| id);
+    /// The alerts in `scopes`, and some of their names.
+    fn covered(&self, scopes: impl Iterator<Item = Scope>) -> (BTreeSet<Id>, String) {
+        let members = scopes.flat_map(|scope| self.set.members(scope)).map(|(id, _)| id);
         let (open, ended): (BTreeSet<_>, BTreeSet<_>) = members.partition(|id| self.open.contains(id));
-        // A person behind a slow link can respond to an alert that has already ended.
+        // A site behind a slow link can act on an alert that has already ended.
         let alerts = if open.is_empty() { ended } else { open };
         let names: BTreeSet<_> =
             alerts.iter().filter_map(|id| Some(self.set.get(*id)?.details.name.as_str())).collect();
-        let mut subject = names.iter().take(MAX_NAMED_ALERTS).copied().collect::<Vec<_>>().join(", ");
-        if names.len() > MAX_NAMED_ALERTS {
-            subject.push_str(", …");
+        let more = (names.len() > MAX_NAMED_ALERTS).then_some("…");
+        let names: Vec<_> = names.into_iter().take(MAX_NAMED_ALERTS).chain(more).collect();
+        (alerts, names.join(", "))
+    }
+
+    fn page(&self, paged: &Paged) -> Event {
+        let (alerts, names) = self.covered(paged.scopes());
+        Event {
+            kind: "page",
+            text: title(&paged.to_string(), &names),
+            alerts: listed(&alerts),
+            people: paged.nicks().map(String::from).collect(),
+            ..Event::default()
         }
+    }
+
+    fn mark(&mut self, kind: MarkKind, nick: String, scopes: &[Scope], arrival: Arrival) -> Event {
+        let (alerts, names) = self.covered(scopes.iter().copied());
         let subject = match alerts.len() {
             0 => "an urgent message".to_owned(),
-            1 => subject,
-            count => format!("{count} alerts ({subject})"),
+            1 => names,
+            count => format!("{count} alerts ({names})"),
         };
         let (name, verb) = match kind {
             MarkKind::Acknowledged => ("acknowledged", "acknowledged"),
@@ -313,8 +331,12 @@ impl Replay {
             kind: name,
             text: format!("{nick} {verb} {subject}"),
             author: Some(nick),
-            alerts: alerts.iter().take(MAX_LISTED_ALERTS).map(Id::to_string).collect(),
+            alerts: listed(&alerts),
             ..Event::default()
         }
     }
+}
+
+fn listed(alerts: &BTreeSet<Id>) -> Vec<String> {
+    alerts.iter().take(MAX_LISTED_ALERTS).map(Id::to_string).collect()
 }
