@@ -1,4 +1,4 @@
-//! What Alice's phone gets from three equal sites. Each figure is that of the worst site.
+//! What Alice's phone gets from three equal sites.
 
 use std::time::Duration;
 
@@ -15,6 +15,8 @@ use super::sender::{Sender, notification};
 use super::sites::{Company, WEBHOOKS, next_page};
 use crate::{Bound, Limit};
 
+/// The site that gets the posts. Its alerts cross a link, because the first site pages.
+const SOURCE: usize = 2;
 const GROUPS: usize = 1000;
 /// Spreads the groups over a minute.
 const POST_INTERVAL: Duration = Duration::from_millis(60);
@@ -27,7 +29,8 @@ const WARNING_SENDERS: usize = 100;
 const SAMPLE_POINTS: [usize; 3] = [GROUPS / 10, GROUPS / 2, GROUPS];
 const OUTAGE_ALERT: &str = "CriticalInTheOutage";
 const OUTAGE_TIME: Duration = Duration::from_mins(2);
-/// The outage of each further site is longer by this time, so that the returns meet the retries in different phases.
+const OUTAGE_RUNS: u32 = 3;
+/// Each further outage is longer by this time, so that the returns meet the retries in different phases.
 const PHASE_STEP: Duration = Duration::from_millis(3300);
 
 async fn fire(site: &Site, name: &str) -> Result<()> {
@@ -39,30 +42,27 @@ pub async fn in_storm() -> Result<[Bound; 2]> {
     let expected: Vec<_> = (0..GROUPS).map(|group| (format!("Critical{group}"), "paging")).collect();
     let start = Instant::now();
     let last_post = start + POST_INTERVAL * u32::try_from(GROUPS - 1)?;
-    let site = &company.sites[0];
+    let site = &company.sites[SOURCE];
     let posts = (0..).zip(&expected).map(|(number, (name, _))| async move {
         sleep_until(start + POST_INTERVAL * number).await;
         fire(site, name).await
     });
-    let phones = company.phones.iter_mut().map(|phone| watch_storm(phone, last_post));
-    let (_, coverages) = tokio::try_join!(try_join_all(posts), try_join_all(phones))?;
+    let (_, coverage) = tokio::try_join!(try_join_all(posts), watch_storm(&mut company.phone, last_post))?;
     let seconds = start.elapsed().as_secs_f64();
     company.check_lists(&expected).await?;
 
-    let covered = coverages.iter().map(|coverage| coverage.alerts).min().unwrap_or_default();
-    let pages: Vec<_> = coverages.iter().map(|coverage| &coverage.pages).collect();
     Ok([
         Bound {
             label: "critical groups of 1,000 in a minute, open and paged",
-            ratio: figure(covered),
+            ratio: figure(coverage.alerts),
             limit: Limit::AtLeast(figure(GROUPS)),
-            figures: format!("on all three sites, {seconds:.1} s after the first post"),
+            figures: format!("{seconds:.1} s after the first post"),
         },
         Bound {
             label: "pages for one person in that storm",
-            ratio: figure(pages.iter().map(|pages| pages.len()).max().unwrap_or_default()),
+            ratio: figure(coverage.pages.len()),
             limit: Limit::AtMost(10.0),
-            figures: format!("the pages of each site stood for {pages:?} alerts"),
+            figures: format!("they stood for {:?} alerts", coverage.pages),
         },
     ])
 }
@@ -90,7 +90,7 @@ async fn watch_storm(phone: &mut Subscriber, last_post: Instant) -> Result<Cover
 
 pub async fn beside_warnings() -> Result<Bound> {
     let mut company = Company::start().await?;
-    let site = &company.sites[0];
+    let site = &company.sites[SOURCE];
     let warnings: Vec<_> = (0..GROUPS).map(|group| format!("Warning{group}")).collect();
     let (taken, mut progress) = watch::channel(0);
     let flood = (0..WARNING_SENDERS).map(async |first| {
@@ -108,8 +108,7 @@ pub async fn beside_warnings() -> Result<Bound> {
             progress.wait_for(|groups| *groups >= point).await?;
             let name = format!("CriticalAfter{point}Groups");
             let start = Instant::now();
-            let pages = company.phones[1..].iter_mut().map(|phone| wait_for_page(phone, &name));
-            tokio::try_join!(fire(site, &name), try_join_all(pages))?;
+            tokio::try_join!(fire(site, &name), wait_for_page(&mut company.phone, &name))?;
             delays.push(start.elapsed());
             expected.push((name, "paging"));
         }
@@ -129,17 +128,7 @@ pub async fn beside_warnings() -> Result<Bound> {
 }
 
 pub async fn after_outage() -> Result<Bound> {
-    let mut company = Company::start().await?;
-    for relay in &company.relays {
-        relay.set(Mode::Refuse);
-    }
-    let start = Instant::now();
-    fire(&company.sites[0], OUTAGE_ALERT).await?;
-    let sites = (0..).zip(company.relays.iter().zip(&mut company.phones));
-    let outages =
-        sites.map(|(number, (relay, phone))| end_outage(relay, phone, start + OUTAGE_TIME + PHASE_STEP * number));
-    let delays = try_join_all(outages).await?;
-    company.check_lists(&[(OUTAGE_ALERT.to_owned(), "paging")]).await?;
+    let delays = try_join_all((0..OUTAGE_RUNS).map(|run| outage(OUTAGE_TIME + PHASE_STEP * run))).await?;
     Ok(Bound {
         label: "seconds to the page after two minutes without ntfy",
         ratio: slowest_seconds(&delays),
@@ -148,14 +137,22 @@ pub async fn after_outage() -> Result<Bound> {
     })
 }
 
-/// Lets a site reach ntfy again at `end`, and returns the time from then until the page.
-async fn end_outage(relay: &Proxy, phone: &mut Subscriber, end: Instant) -> Result<Duration> {
-    let early = timeout_at(end, phone.next_page()).await;
+/// Keeps all sites from ntfy for `length`, and returns the time from then until the page.
+async fn outage(length: Duration) -> Result<Duration> {
+    let mut company = Company::start().await?;
+    for relay in &company.relays {
+        relay.set(Mode::Refuse);
+    }
+    let end = Instant::now() + length;
+    fire(&company.sites[SOURCE], OUTAGE_ALERT).await?;
+    let early = timeout_at(end, company.phone.next_page()).await;
     ensure!(early.is_err(), "ntfy was reachable during its outage: {early:?}");
     let returned = Instant::now();
-    relay.heal();
-    wait_for_page(phone, OUTAGE_ALERT).await?;
-    Ok(returned.elapsed())
+    company.relays.iter().for_each(Proxy::heal);
+    wait_for_page(&mut company.phone, OUTAGE_ALERT).await?;
+    let delay = returned.elapsed();
+    company.check_lists(&[(OUTAGE_ALERT.to_owned(), "paging")]).await?;
+    Ok(delay)
 }
 
 async fn wait_for_page(phone: &mut Subscriber, name: &str) -> Result<()> {

@@ -15,10 +15,10 @@ pub const WEBHOOKS: [&str; 3] = ["alerts", "platform", "network"];
 const DOMAINS: [&str; 3] = ["east.lit", "west.lit", "north.lit"];
 const USER: &str = "alice";
 
-/// Three equal sites, each with a relay to the same ntfy. Alice has a topic of each, and is not in the room.
+/// Three equal sites, each with a relay to the same ntfy. Alice has one topic, and is not in the room.
 pub struct Company {
     pub sites: Vec<Site>,
-    pub phones: Vec<Subscriber>,
+    pub phone: Subscriber,
     pub relays: Vec<Proxy>,
     _ntfy: Ntfy,
 }
@@ -34,22 +34,21 @@ impl Company {
         let entry = |site: &Site| json!({"name": site.name(), "domain": format!("rooms.{}", site.domain), "address": site.ports.s2s.addr()});
         let list: Vec<_> = sites.iter().map(entry).collect();
         let equal_sites = json!({"caSecretRef": {"name": "ca", "key": "pem"}, "sites": list});
-        let mut phones = Vec::new();
         let mut relays = Vec::new();
         for site in &mut sites {
             let relay = Proxy::start(ntfy.addr())?;
             site.use_certificate(&ca.issue(&[&format!("rooms.{}", site.domain)])?);
             declare_secret(site, "ca", "pem", ca.pem());
-            let notifications =
-                format!("notifications: {{ntfy: {{url: 'http://{}', includeText: true}}}}", relay.addr());
+            let urls = format!("url: 'http://{}', publicUrl: '{}'", relay.addr(), ntfy.url());
+            let notifications = format!("notifications: {{ntfy: {{{urls}, includeText: true}}}}");
             declare_service(site, &notifications, &format!("transport: {{s2s: {{}}}}, equalSites: {equal_sites}"));
             declare_room(site, "federation: {equalSites: true}");
             site.start().await;
-            phones.push(ntfy.subscribe(&site.create_ntfy_topic(USER).await?).await?);
             relays.push(relay);
         }
+        let phone = ntfy.subscribe(&sites[0].create_ntfy_topic(USER).await?).await?;
         wait_until_joined(&sites).await?;
-        Ok(Self { sites, phones, relays, _ntfy: ntfy })
+        Ok(Self { sites, phone, relays, _ntfy: ntfy })
     }
 
     /// Waits until each site lists exactly these names and states.
