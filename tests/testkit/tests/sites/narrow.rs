@@ -1,5 +1,5 @@
 //! The narrow simulator: one room on three or four sites, through outages, losses of data and recoveries, or through
-//! deliberate deletions and withdrawals. Some plans add alerts. One oracle judges the result. A failing plan is shrunk and
+//! deliberate deletions and withdrawals. Some plans add alerts or hand-overs. One oracle judges the result. A failing plan is shrunk and
 //! printed, and belongs in `regressions` once it passes.
 //!
 //! `SEED=7` runs that seed, and traces the shrunk plan if it fails. `SEEDS=800` runs 800 seeds, starting at `SEED` or 0.
@@ -9,6 +9,7 @@ mod alerts;
 mod deliberate;
 mod equal;
 mod fleet;
+mod on_call;
 mod oracle;
 mod plan;
 mod regressions;
@@ -52,6 +53,11 @@ fn every_equal_site_does_so_without_an_administrator() {
 #[test]
 fn every_site_pages_for_the_open_critical_alerts_that_it_has() {
     run_seeds(Plan::draw_alerts);
+}
+
+#[test]
+fn every_site_ends_with_the_same_person_on_call() {
+    run_seeds(Plan::draw_hand_overs);
 }
 
 fn run_seeds(draw: fn(u64) -> Plan) {

@@ -112,7 +112,7 @@ impl Alerts {
 }
 
 /// Each site has another person on call, because accounts with one name are one person on equal sites.
-fn on_call(site: usize) -> String {
+pub fn on_call(site: usize) -> String {
     user(site, 1 + site)
 }
 

@@ -20,6 +20,7 @@ use warren_xmpp::{Content, Stanza, ns};
 use super::alerts::Alerts;
 use super::deliberate::Deliberate;
 use super::equal::{self, Equal};
+use super::on_call::HandOver;
 use super::plan::{Shape, Step};
 use crate::federation::files::fleet::{BASE_URL, File};
 use crate::federation::world::{domain, room, user};
@@ -64,6 +65,7 @@ pub struct Fleet {
     pub deliberate: Deliberate,
     pub equal: Equal,
     pub alerts: Alerts,
+    pub hand_overs: Vec<HandOver>,
     pub recoveries: usize,
 }
 
@@ -96,6 +98,7 @@ impl Fleet {
             deliberate: Deliberate::default(),
             equal: Equal::default(),
             alerts: Alerts::default(),
+            hand_overs: Vec::new(),
             recoveries: 0,
         };
         let sites = 0..shape.sites();
@@ -200,6 +203,7 @@ impl Fleet {
             | Step::DestroyOn(site)
             | Step::Notify(site, ..)
             | Step::Respond(site, ..)
+            | Step::HandOver(site, _)
                 if self.equal.undeclared.contains(&site) => {}
             Step::Say(site, number) => self.write(site, number, None),
             Step::Post(site, number) => {
@@ -250,6 +254,7 @@ impl Fleet {
             Step::EnableAlerts => self.enable_alerts(),
             Step::Notify(site, change, key) => self.notify(site, change, key),
             Step::Respond(site, response, row) => self.respond(site, response, row),
+            Step::HandOver(site, successor) => self.hand_over(site, successor),
             Step::StopPush(site) => self.network.sites[site].push_retry_after = Some(PUSH_RETRY),
             Step::StartPush(site) => self.network.sites[site].push_retry_after = None,
         }
@@ -308,6 +313,7 @@ impl Fleet {
 
     fn replace_store(&mut self, site: usize, backup: Option<Model>) {
         self.losses.insert(site);
+        self.doubt_hand_overs_of(site);
         for message in self.written.values_mut() {
             message.losses.insert(site);
         }

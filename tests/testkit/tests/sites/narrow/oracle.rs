@@ -131,6 +131,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
     sites.clone().try_for_each(|site| check_shown(fleet, site, &kept))?;
     check_repairs(fleet)?;
     fleet.check_alerts()?;
+    fleet.check_on_call()?;
     Ok(excuses.into_iter().collect())
 }
 

@@ -84,6 +84,13 @@ pub enum Response {
     CloseAll,
 }
 
+/// Whom a hand-over puts on call.
+#[derive(Clone, Copy, Debug)]
+pub enum Successor {
+    Author,
+    Nobody,
+}
+
 /// The first number is a site, unless stated otherwise.
 #[derive(Clone, Copy, Debug)]
 pub enum Step {
@@ -138,6 +145,8 @@ pub enum Step {
     Notify(usize, Change, usize),
     /// The site's person on call responds to the row with this number, modulo the length of the list.
     Respond(usize, Response, usize),
+    /// A person of the site changes who is on call.
+    HandOver(usize, Successor),
     /// The site's push service fails.
     StopPush(usize),
     StartPush(usize),
@@ -167,13 +176,8 @@ impl Plan {
     /// A plan with losses, for any shape, in which alerts replace most of the chat.
     pub fn draw_alerts(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
-        let shapes =
-            [Shape::Star, Shape::Standby, Shape::Candidates, Shape::Equal(3), Shape::Equal(3), Shape::Equal(4)];
-        let shape = shapes[rng.index(shapes.len())];
-        let mut plan = Self::draw_losses(shape, &mut rng);
-        if shape.is_equal() {
-            plan = plan.with_rollouts(&mut rng);
-        }
+        let plan = Self::draw_losses_on_any_shape(&mut rng);
+        let shape = plan.shape;
         let mut steps = vec![Step::EnableAlerts];
         for step in plan.steps {
             match step {
@@ -186,6 +190,29 @@ impl Plan {
             }
         }
         Self { shape, steps }
+    }
+
+    /// A plan with losses, for any shape, in which hand-overs replace some of the chat.
+    pub fn draw_hand_overs(seed: u64) -> Self {
+        let mut rng = Rng::new(seed);
+        let mut plan = Self::draw_losses_on_any_shape(&mut rng);
+        for step in &mut plan.steps {
+            if let Step::Say(site, _) = *step
+                && plan.shape.has_people(site)
+                && rng.below(3) == 0
+            {
+                *step = Step::HandOver(site, if rng.below(5) == 0 { Successor::Nobody } else { Successor::Author });
+            }
+        }
+        plan
+    }
+
+    fn draw_losses_on_any_shape(rng: &mut Rng) -> Self {
+        let shapes =
+            [Shape::Star, Shape::Standby, Shape::Candidates, Shape::Equal(3), Shape::Equal(3), Shape::Equal(4)];
+        let shape = shapes[rng.index(shapes.len())];
+        let plan = Self::draw_losses(shape, rng);
+        if shape.is_equal() { plan.with_rollouts(rng) } else { plan }
     }
 
     fn with_rollouts(self, rng: &mut Rng) -> Self {
