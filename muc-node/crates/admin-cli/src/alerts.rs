@@ -61,7 +61,7 @@ mod tests {
     fn alert(fields: &Value) -> Value {
         let mut alert = json!({"room": "ops@rooms.lit", "id": "00000000000000a1", "state": "paging", "critical": true,
             "name": "DiskFull", "summary": "db-1 is full", "author": "Alertmanager", "sites": ["east"],
-            "start": null, "lastHeard": null, "acknowledgedBy": [], "message": null});
+            "start": null, "lastHeard": null, "paged": [], "acknowledgedBy": [], "message": null});
         alert.as_object_mut().unwrap().extend(fields.as_object().unwrap().clone());
         alert
     }

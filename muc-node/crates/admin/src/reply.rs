@@ -141,6 +141,8 @@ pub struct Alert {
     pub start: Option<Timestamp>,
     /// When it was last reported.
     pub last_heard: Option<Timestamp>,
+    /// The names of the first people whom a page for it has reached.
+    pub paged: Vec<String>,
     /// The nicknames of the first people who have acknowledged it. One is empty if the person has been erased.
     pub acknowledged_by: Vec<String>,
     /// The stanza id of the message that has announced it.

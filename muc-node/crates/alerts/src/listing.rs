@@ -110,6 +110,10 @@ pub struct Row {
     pub names_reader: bool,
     /// The users' domains of the sites on which it is firing, or else was. Empty for an urgent message.
     pub sites: Vec<String>,
+    /// The names of some of the people whom a page for it has reached.
+    pub paged: Vec<String>,
+    /// The number of those people.
+    pub paged_count: usize,
     /// Some of the people who have acknowledged it.
     pub acknowledged_by: Vec<Acknowledger>,
     /// The nick of a person who has closed it.

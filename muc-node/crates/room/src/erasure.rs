@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use warren_model::{Affiliation, AffiliationRow, LogKind, LogRow, RoomConfig, Seq, UnixMs};
 use warren_xmpp::{Content, El, ns};
 
+use crate::Paged;
 use crate::feature::{Moderation, foreign_occupant_id, moderation_notice};
 use crate::ids::Keys;
 use crate::payload::{Message, Payload, RoleChange};
@@ -298,7 +299,7 @@ impl Erasure {
                 }
             }
             Payload::Message(message) => {
-                if !self.redact_moderation(message, room) {
+                if !self.redact_moderation(message, room) && !self.redact_recipients(message) {
                     return Ok(None);
                 }
             }
@@ -333,6 +334,14 @@ impl Erasure {
             (row.jid, row.nick) = (None, Box::default());
         }
         Ok(Some(row))
+    }
+
+    /// Removes the user from a list of those whom a page has reached. Returns whether anything was removed.
+    fn redact_recipients(&self, message: &mut Message) -> bool {
+        let paged = Content::parse(&message.content).ok().and_then(|content| Paged::parse(&content));
+        let Some(content) = paged.and_then(|paged| paged.without(|nick| self.has_nick(nick))) else { return false };
+        message.content = content.bytes().to_vec().into();
+        true
     }
 
     /// Removes the moderator's name and reason from `message`, if the user being erased is that moderator (XEP-0425).

@@ -77,6 +77,7 @@ fn convert(room: &BareJid, row: Row) -> Alert {
         sites: row.sites,
         start: timestamp(row.start),
         last_heard: timestamp(row.heard),
+        paged: row.paged,
         acknowledged_by: row.acknowledged_by.into_iter().map(|person| person.nick).collect(),
         message: row.message.map(String::from),
     }

@@ -15,6 +15,8 @@ use warren_model::notification::{Notification, pause_after};
 pub(super) const WINDOW: Duration = Duration::from_mins(1);
 /// It is below [`MAX_PAGES`], so that a flood delays no other sender.
 const MAX_PAGES_PER_SENDER: usize = 10;
+/// Above its limit, a sender still gets one page in this time, so that the next alert need not wait for the whole window.
+const FLOOD_INTERVAL: Duration = Duration::from_secs(6);
 const MAX_PAGES: usize = 20;
 /// How often a waiting room asks whether its turn has come.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -57,7 +59,7 @@ impl Pacer {
         }
         let request = Request { page: page.clone(), due, at: now };
         let place = person.waiting.iter().position(|waiting| waiting.page.room == page.room);
-        if person.has_allowance(page, place.unwrap_or(person.waiting.len())) {
+        if person.has_allowance(page, place.unwrap_or(person.waiting.len()), now) {
             person.waiting.retain(|waiting| waiting.page.room != page.room);
             person.admitted.push(request);
             return Ok(());
@@ -108,7 +110,7 @@ impl Person {
 
     /// Whether the limits leave a page after one for each of the first `rooms_ahead` waiting rooms. Reminders have an
     /// allowance of their own, so that a flood of first pages cannot starve them.
-    fn has_allowance(&self, page: &Notification, rooms_ahead: usize) -> bool {
+    fn has_allowance(&self, page: &Notification, rooms_ahead: usize, now: Duration) -> bool {
         let mut by_sender = HashMap::<_, usize>::new();
         for request in self.admitted.iter().chain(&self.waiting[..rooms_ahead]) {
             if is_reminder(&request.page) == is_reminder(page) {
@@ -116,7 +118,12 @@ impl Person {
             }
         }
         let total: usize = by_sender.values().map(|pages| MAX_PAGES_PER_SENDER.min(*pages)).sum();
-        total < MAX_PAGES && by_sender.get(&page.sender).is_none_or(|pages| *pages < MAX_PAGES_PER_SENDER)
+        let is_rival =
+            |other: &Request| other.page.sender == page.sender && is_reminder(&other.page) == is_reminder(page);
+        let has_paused = !self.waiting[..rooms_ahead].iter().any(is_rival)
+            && !self.admitted.iter().any(|other| is_rival(other) && now < other.at + FLOOD_INTERVAL);
+        total < MAX_PAGES
+            && (has_paused || by_sender.get(&page.sender).is_none_or(|pages| *pages < MAX_PAGES_PER_SENDER))
     }
 }
 
@@ -204,12 +211,23 @@ mod tests {
     }
 
     #[test]
+    fn eleventh_page_of_one_sender_waits_for_seconds() {
+        let mut rooms: Vec<_> = every(100, 11).zip(0..).map(|(at, n)| room(&n.to_string(), "siren", [at])).collect();
+        run(&mut rooms);
+        assert_eq!(rooms[10].longest_delay, 6000);
+    }
+
+    #[test]
     fn flood_of_one_sender_in_many_rooms_is_bounded_and_starves_no_room() {
         let mut rooms: Vec<_> = (0..30).map(|n| room(&n.to_string(), "eve", every(1000, 600))).collect();
         rooms.push(room("ops", "siren", [90_000]));
         run(&mut rooms);
         assert_eq!(rooms.pop().unwrap().longest_delay, 0);
-        assert_eq!(most_pages_in_a_minute(&rooms), MAX_PAGES_PER_SENDER);
+        assert_eq!(most_pages_in_a_minute(&rooms), 19, "ten at once, and then one every six seconds");
+        for room in &mut rooms {
+            room.paged_at.retain(|at| *at >= 60_000);
+        }
+        assert_eq!(most_pages_in_a_minute(&rooms), MAX_PAGES_PER_SENDER + 1);
         assert!(rooms.iter().all(|room| room.longest_delay < 200_000), "thirty rooms take turns in three minutes");
     }
 

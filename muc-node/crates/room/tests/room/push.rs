@@ -5,8 +5,10 @@ mod fixture;
 mod list;
 mod marks;
 mod mention_all;
+mod on_call;
 mod paging;
 mod routes;
+mod shared_phone;
 mod urgent;
 
 use std::sync::Arc;

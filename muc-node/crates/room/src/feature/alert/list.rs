@@ -38,7 +38,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     let Listing { counts, rows } = list(room, scope, offset, max, Some(reader));
     let all: Vec<_> = room.features.alerts.set.webhook_scopes().iter().map(Scope::to_string).collect();
     let mut bytes = 0;
-    let rows = rows.iter().map(|row| to_element(room, row)).take_while(|row| {
+    let rows = rows.iter().map(to_element).take_while(|row| {
         bytes += row.to_bytes().len();
         bytes <= MAX_RESULT_BYTES
     });
@@ -89,6 +89,7 @@ fn row(room: &Room, id: Id, reader: Option<Id>) -> Option<Row> {
     let own = reader.and_then(|reader| set.acknowledgement(alert, reader));
     let others = set.acknowledgements(alert).filter(|mark| Some(mark.person) != reader);
     let acknowledged_by = own.into_iter().chain(others).take(MAX_ACKNOWLEDGERS);
+    let (paged, paged_count) = if alert.pages { push::paged_by(room, alert) } else { (BTreeSet::new(), 0) };
     Some(Row {
         id,
         state: set.state(id)?,
@@ -102,6 +103,8 @@ fn row(room: &Room, id: Id, reader: Option<Id>) -> Option<Row> {
         message: alerts.message_id(id).map(Box::from),
         names_reader: details.named.iter().any(|named| Some(named.id) == reader),
         sites: if is_message { Vec::new() } else { sites.into_iter().cloned().collect() },
+        paged: paged.into_iter().take(MAX_PAGED).map(String::from).collect(),
+        paged_count,
         acknowledged_by: acknowledged_by
             .map(|mark| Acknowledger { nick: mark.nick.clone(), is_reader: Some(mark.person) == reader })
             .collect(),
@@ -118,9 +121,7 @@ fn recent_text(room: &Room, id: Id) -> Option<String> {
     Some(text.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(Report::MAX_SUMMARY_CHARS).collect())
 }
 
-fn to_element(room: &Room, row: &Row) -> El {
-    let alert = room.features.alerts.set.get(row.id).filter(|alert| alert.pages);
-    let (nicks, paged) = alert.map(|alert| push::paged_by(room, alert)).unwrap_or_default();
+fn to_element(row: &Row) -> El {
     let flag = |is_set: bool| is_set.then_some("true");
     let by = |by: &Acknowledger| El::new("by").attr("nick", &by.nick).attr_opt("own", flag(by.is_reader));
     El::new("alert")
@@ -134,10 +135,10 @@ fn to_element(room: &Room, row: &Row) -> El {
         .attr("start", row.start.to_string())
         .attr("heard", row.heard.to_string())
         .attr_opt("message", row.message.as_deref())
-        .attr_opt("paged", (paged > 0).then(|| paged.to_string()))
+        .attr_opt("paged", (row.paged_count > 0).then(|| row.paged_count.to_string()))
         .children((!row.summary.is_empty()).then(|| El::new("summary").text(&row.summary)))
         .children(row.sites.iter().map(|site| El::new("site").text(site)))
-        .children(nicks.into_iter().take(MAX_PAGED).map(|nick| El::new("paged").attr("nick", nick)))
+        .children(row.paged.iter().map(|nick| El::new("paged").attr("nick", nick)))
         .children(row.acknowledged_by.iter().map(by))
         .children(row.closed_by.iter().map(|nick| El::new("closed").attr("nick", nick)))
 }

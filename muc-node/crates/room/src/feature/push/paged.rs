@@ -86,6 +86,13 @@ impl Paged {
         Content::from_iter([element])
     }
 
+    /// The entry without the recipients whose nick `is_erased`, if it has any.
+    pub(crate) fn without(mut self, is_erased: impl Fn(&str) -> bool) -> Option<Content> {
+        let listed = self.to.len();
+        self.to.retain(|recipient| !recipient.nick.as_deref().is_some_and(&is_erased));
+        (self.to.len() < listed).then(|| self.to_content())
+    }
+
     /// The names of the listed recipients.
     pub fn nicks(&self) -> impl Iterator<Item = &str> {
         self.to.iter().filter_map(|recipient| recipient.nick.as_deref())

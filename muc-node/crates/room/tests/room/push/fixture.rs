@@ -146,10 +146,16 @@ pub fn scope_of(effects: &Effects) -> String {
     message.content.find("firing", NS).unwrap().attr("scope").unwrap().into_owned()
 }
 
-/// Whether a node loads the room after a restart. The record may outlast its reason by one input.
+/// Whether a node loads the room after a restart. A declared webhook that pages is a reason of its own, which this
+/// sets aside.
 pub fn is_awake(room: &mut RoomHarness) -> bool {
-    room.handle(Input::Tick);
-    room.record_keys().contains(&RecordRow::AWAKE.into())
+    let declared = room.room.config().clone();
+    let mut quiet = declared.clone();
+    quiet.clients.webhooks.values_mut().for_each(|webhook| webhook.urgent = None);
+    room.declare(quiet);
+    let is_awake = room.record_keys().contains(&RecordRow::AWAKE.into());
+    room.declare(declared);
+    is_awake
 }
 
 /// Whether any stored record contains `text`.
