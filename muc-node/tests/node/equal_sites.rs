@@ -6,6 +6,7 @@ mod deleted_account;
 mod heartbeats;
 mod outages;
 mod pages;
+mod ringing;
 mod rollout;
 mod trust;
 mod user;
