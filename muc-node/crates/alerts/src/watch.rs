@@ -91,6 +91,9 @@ pub struct Watch {
     /// The end of the last pause.
     #[serde(skip)]
     resumed: UnixMs,
+    /// When the clock was last raised above an earlier stamp. The age of the heartbeats before that is unknown.
+    #[serde(skip)]
+    raised: UnixMs,
     /// A reading of the room's clock, and the monotonic time of that reading.
     #[serde(skip)]
     clock: (UnixMs, Duration),
@@ -104,12 +107,17 @@ impl Watch {
     #[must_use]
     pub fn start(mut self, now: Now) -> Self {
         self.own.phase = Phase::Running;
-        self.set_clock_after(now.wall.max(self.own.stamp), now.mono);
+        self.clock = (now.wall, now.mono);
+        self.resume(now.mono);
+        if self.own.stamp >= now.wall {
+            self.raise_clock_above(self.own.stamp, now.mono);
+        }
         self
     }
 
-    fn set_clock_after(&mut self, time: UnixMs, now: Duration) {
-        self.clock = (time.plus(Duration::from_millis(1)), now);
+    fn raise_clock_above(&mut self, stamp: UnixMs, now: Duration) {
+        self.raised = stamp.plus(Duration::from_millis(1));
+        self.clock = (self.raised, now);
         self.resume(now);
     }
 
@@ -204,7 +212,7 @@ impl Watch {
     pub fn hear_echo(&mut self, pulse: &Pulse, webhooks: &Webhooks, now: Duration) {
         self.own.merge_beats(pulse, webhooks);
         if pulse.stamp > self.time(now) {
-            self.set_clock_after(pulse.stamp, now);
+            self.raise_clock_above(pulse.stamp, now);
         }
     }
 

@@ -18,6 +18,11 @@ const SOUND_PULSES: u32 = 3;
 
 const NO_RESPONSE: &str = "It does not respond, so its alerts page nobody. Check its cluster, database and network.";
 
+/// The upper half is that of [`GROUP`], so that an entry shows by itself that it is about a site.
+fn key(cause: &str, domain: &str) -> Id {
+    Id((GROUP.0 >> 32 << 32) | (Id::of(&[cause, domain]).0 >> 32))
+}
+
 struct Fault {
     /// On the clock of the site that the alert is about, so that all watchers agree on the alert's id.
     start: UnixMs,
@@ -28,7 +33,8 @@ struct Fault {
 enum Verdict {
     Faulty(Fault),
     Sound,
-    /// Another site has sent a pulse with this stamp. Only that site knows whether anything else is wrong with it.
+    /// Another site has sent a pulse and its heartbeats at this time or later. Only that site knows whether anything
+    /// else is wrong with it.
     Responding(UnixMs),
     Unknown,
 }
@@ -51,6 +57,11 @@ pub struct Review<'a> {
 }
 
 impl Review<'_> {
+    /// Whether `key` is that of an alert about a site, which any webhook's entry may end.
+    pub fn is_about_site(key: Id) -> bool {
+        key.0 >> 32 == GROUP.0 >> 32
+    }
+
     /// Whether [`Self::ends`] has anything to examine.
     pub fn has_alerts(set: &Set) -> bool {
         set.listed_under(GROUP).next().is_some()
@@ -76,7 +87,7 @@ impl Review<'_> {
             let resolved = || Some(format!("[RESOLVED] {name}"));
             let text = match verdicts.get(&key) {
                 Some(Verdict::Sound) => resolved(),
-                Some(Verdict::Responding(stamp)) if stamp > start && summary == NO_RESPONSE => resolved(),
+                Some(Verdict::Responding(time)) if time > start && summary == NO_RESPONSE => resolved(),
                 Some(_) => return None,
                 None => None,
             };
@@ -95,8 +106,8 @@ impl Review<'_> {
 
     fn verdicts(self, watch: &Watch) -> BTreeMap<Id, Verdict> {
         let mut verdicts = BTreeMap::from([
-            (Id::of(&["silent", self.domain]), self.judge_heartbeats(watch)),
-            (Id::of(&["isolated", self.domain]), self.judge_isolation(watch)),
+            (key("silent", self.domain), self.judge_heartbeats(watch)),
+            (key("isolated", self.domain), self.judge_isolation(watch)),
         ]);
         for (domain, site) in &watch.sites {
             let verdict = if site.last.phase == Phase::Absent {
@@ -104,11 +115,11 @@ impl Review<'_> {
             } else if site.patience == 0 && watch.has_contact() {
                 Verdict::Faulty(self.silence(domain, site.last.stamp, NO_RESPONSE.to_owned()))
             } else if site.sound_pulses >= SOUND_PULSES {
-                Verdict::Responding(site.last.stamp)
+                Verdict::Responding(site.last.beats.values().copied().fold(site.last.stamp, UnixMs::min))
             } else {
                 Verdict::Unknown
             };
-            verdicts.insert(Id::of(&["silent", domain]), verdict);
+            verdicts.insert(key("silent", domain), verdict);
         }
         verdicts
     }
@@ -132,6 +143,7 @@ impl Review<'_> {
             }
             // A rebuilt room has yet to learn whether it has had a heartbeat.
             None if watch.own.beats.is_empty() && watch.sites.is_empty() => Verdict::Unknown,
+            None if watch.own.beats.values().any(|beat| *beat < watch.raised) => Verdict::Unknown,
             None => Verdict::Sound,
         }
     }

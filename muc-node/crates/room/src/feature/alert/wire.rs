@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use jid::{BareJid, Jid};
-use warren_alerts::{Batch, Details, End, Entry, Firing, Id, Kind, Mark, MarkKind, Person, Report, Scope};
+use warren_alerts::{Batch, Details, End, Entry, Firing, Id, Kind, Mark, MarkKind, Person, Report, Review, Scope};
 use warren_model::UnixMs;
 use warren_model::people::Lookup;
 use warren_xmpp::form::is_true;
@@ -209,8 +209,6 @@ pub(super) fn parse_alerts(
     if !has_webhook_address(address) {
         return Vec::new();
     }
-    // Equal sites end each other's alerts about a silent site.
-    let may_end_others = view.info.config().has_equal_sites();
     let look_up = |names: &[String]| names::look_up(view, address, peer, names);
     read_alerts(&person(view.info, &address.to_bare()), nick, content, may_end_others, &look_up)
 }
@@ -250,9 +248,10 @@ pub(super) fn read_alerts(
     };
     let own = author.source();
     let end = |alert: ChildRef<'_>| {
-        let source = if may_end_others { attr(&alert, "source").unwrap_or(own) } else { own };
+        let key = attr(&alert, "key")?;
+        let source = if Review::is_about_site(key) { attr(&alert, "source").unwrap_or(own) } else { own };
         let (version, at) = (UnixMs(attr(&alert, "v")?), UnixMs(attr(&alert, "end")?));
-        Some(Entry::Ended(End { source, key: attr(&alert, "key")?, version, at, pages: is_critical(&alert) }))
+        Some(Entry::Ended(End { source, key, version, at, pages: is_critical(&alert) }))
     };
     let mut entries: Vec<_> = listed(content, "resolved").iter().filter_map(end).collect();
     entries.extend(listed(content, "firing").iter().filter_map(firing));
