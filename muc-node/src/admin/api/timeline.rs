@@ -7,7 +7,6 @@ use jiff::Timestamp;
 use tokio::sync::Semaphore;
 use warren_admin::{Error, ErrorKind, Event, Reply};
 use warren_model::UnixMs;
-use warren_room::stored_config;
 use warren_room::timeline::{Cursor, Timeline};
 
 use super::{Context, Sink};
@@ -39,9 +38,8 @@ impl Timelines {
         let missing = Error::new(ErrorKind::NotFound, format!("there is no room {room}"));
         let rows = readers.run(move |store| load_room(store, &room)).await?.map_err(store_error)?.ok_or(missing)?;
         let id = rows.room.id;
-        let has_equal_sites = stored_config(&rows.room.config).is_some_and(|config| config.has_equal_sites());
         let millis = |time: Timestamp| UnixMs(time.as_millisecond().try_into().unwrap_or(0));
-        let mut timeline = Timeline::new(millis(from), millis(to), cursor, has_equal_sites);
+        let mut timeline = Timeline::new(millis(from), millis(to), cursor);
         let since = timeline.needs_log_since();
         let first = readers.run(move |store| first_position(store, id, since)).await??;
         let mut position = Some(warren_model::Seq(first.0.saturating_sub(1)));

@@ -42,7 +42,7 @@ fn on_call(room: &mut RoomHarness) -> Option<String> {
 }
 
 fn read(room: &RoomHarness, from: UnixMs, to: UnixMs, cursor: Option<Cursor>) -> (Vec<Event>, Option<Cursor>) {
-    let mut timeline = Timeline::new(from, to, cursor, false);
+    let mut timeline = Timeline::new(from, to, cursor);
     for row in room.log().into_iter().rev() {
         timeline.add(row);
     }

@@ -147,7 +147,7 @@ impl Team {
 
     /// The texts of a site's events, without the site's own notices.
     fn timeline(&mut self, site: usize) -> Vec<String> {
-        let mut timeline = Timeline::new(UnixMs(0), UnixMs(u64::MAX), None, true);
+        let mut timeline = Timeline::new(UnixMs(0), UnixMs(u64::MAX), None);
         for row in self.0.room_log(site, &room(site)) {
             timeline.add(row);
         }

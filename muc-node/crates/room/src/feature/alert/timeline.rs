@@ -81,7 +81,6 @@ pub struct Timeline {
     start: Cursor,
     /// The exclusive end of the period.
     to: UnixMs,
-    has_equal_sites: bool,
     events: BTreeMap<Cursor, Event>,
     text_bytes: usize,
     /// The first event that does not fit.
@@ -91,9 +90,9 @@ pub struct Timeline {
 
 impl Timeline {
     /// Starts at `from`, or at the `cursor` that the previous page has returned.
-    pub fn new(from: UnixMs, to: UnixMs, cursor: Option<Cursor>, has_equal_sites: bool) -> Self {
+    pub fn new(from: UnixMs, to: UnixMs, cursor: Option<Cursor>) -> Self {
         let start = Cursor([from.0, 0, 0, 0]).max(cursor.unwrap_or_default());
-        Self { start, to, has_equal_sites, events: BTreeMap::new(), text_bytes: 0, next: None, steps: BTreeMap::new() }
+        Self { start, to, events: BTreeMap::new(), text_bytes: 0, next: None, steps: BTreeMap::new() }
     }
 
     /// The caller adds the log from this time to its end. An alert can begin long before the period, and any entry can
@@ -121,7 +120,7 @@ impl Timeline {
         let mut steps = Vec::new();
         if let Some(address) = row.jid.as_ref().filter(|address| has_webhook_address(address)) {
             let author = Person { id: Id::default(), jid: address.to_bare() };
-            let entries = wire::read_alerts(&author, &row.nick, &content, self.has_equal_sites, &|_| Vec::new());
+            let entries = wire::read_alerts(&author, &row.nick, &content, &|_| Vec::new());
             steps.extend(entries.into_iter().map(|entry| (version(&entry).min(time), Step::Alert(Box::new(entry)))));
         }
         // The text of a notification only repeats its alerts.

@@ -210,7 +210,7 @@ pub(super) fn parse_alerts(
         return Vec::new();
     }
     let look_up = |names: &[String]| names::look_up(view, address, peer, names);
-    read_alerts(&person(view.info, &address.to_bare()), nick, content, may_end_others, &look_up)
+    read_alerts(&person(view.info, &address.to_bare()), nick, content, &look_up)
 }
 
 /// The part of [`parse_alerts`] that needs no room.
@@ -218,7 +218,6 @@ pub(super) fn read_alerts(
     author: &Person,
     nick: &str,
     content: &Content,
-    may_end_others: bool,
     look_up: &dyn Fn(&[String]) -> Vec<Person>,
 ) -> Vec<Entry> {
     let message = content.find("firing", NS).and_then(|firing| attr(&firing, "in"));
