@@ -11,6 +11,7 @@ use warren_testkit::site::SERVICE_FILE;
 use super::company::{ALL, Company, EAST, NORTH, ROOM, ROOM_FILE, WEST, expect_clean_status};
 use crate::commands::alerts::{alert, declare_token, list, notify};
 use crate::common::retry;
+use crate::web::client::http;
 
 /// Longer than the last site waits for its turn.
 const ALL_TURNS: Duration = Duration::from_secs(14);
@@ -100,10 +101,16 @@ async fn next_site_rings_for_one_that_cannot_and_a_rebuilt_site_does_not_ring_ag
     let mut team = Team::start().await;
     let topic = team.company.site(WEST).create_ntfy_topic("alice").await.unwrap();
     for site in ALL {
-        let login = team.company.site(site).web_login("alice").await.unwrap();
-        let url = team.company.site(site).url("/account");
+        let site = team.company.site(site);
+        let url = site.url("");
+        let headers = [("Origin", &*url), ("Content-Type", "application/x-www-form-urlencoded")];
+        let form = format!("username=alice&password={}", site.password);
+        let addr = site.ports.http.addr();
+        let host = addr.to_string();
+        let login = http(addr, "POST /login", &[("Host", &host), headers[0], headers[1]], &form).await;
         retry(async || {
-            ensure!(login.request("GET", &url).await?.text().contains(&topic), "site {site} lacks the phone");
+            let page = http(addr, "GET /account", &[("Host", &host), ("Cookie", login.cookie())], "").await;
+            ensure!(page.body.contains(&topic), "{} lacks the phone", site.domain);
             Ok(())
         })
         .await;

@@ -199,6 +199,7 @@ pub(super) fn on_private_message(room: &mut Room, message: PrivateMessage<'_>) {
 /// Requests the pages and the combined notifications that are due.
 pub(crate) fn send_due(room: &mut Room) {
     if next_request(room).is_some_and(|due| due <= room.outbox.now().mono) {
+        reach::catch_up(room);
         let duty = Duty {
             person: reach::on_call(room).filter(|_| can_page_on_call(room)),
             version: room.features.on_call.latest().map_or(0, |hand_over| hand_over.since.0),

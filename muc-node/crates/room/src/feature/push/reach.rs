@@ -97,7 +97,7 @@ pub(super) fn can_be_paged(user: &BareJid, readers: Readers<'_>) -> bool {
     let (Some(account), Some(groups)) = (local_account(view, user), &view.info.site().groups) else {
         return may_be_paged(user, readers);
     };
-    groups.members(&Group::Pageable).contains(&account) && readers.is_reached_by_mention(&account)
+    groups.members(&Group::Pageable).contains(&account) && may_be_paged(&account, readers)
         || readers.pageable_elsewhere().flatten().any(|keys| keys.contains(&key(user)))
 }
 
@@ -156,6 +156,17 @@ pub(super) fn review(room: &mut Room) {
                 && census.on_call == on_call.as_ref().map(|person| person.id)
         });
     if !reach.is_outdated {
+        count(room, groups, on_call.as_ref());
+    }
+}
+
+/// Called before a request for pages. A later census would take their recipients for new subscribers.
+pub(super) fn catch_up(room: &mut Room) {
+    let reach = &mut room.features.push.reach;
+    if std::mem::take(&mut reach.is_outdated)
+        && let Some(groups) = reach.census.as_ref().map(|census| census.groups.clone())
+    {
+        let on_call = on_call(room);
         count(room, groups, on_call.as_ref());
     }
 }

@@ -203,9 +203,9 @@ fn next_site_rings_if_the_earlier_ones_cannot_and_they_do_not_repeat_it() {
 fn sites_that_cannot_hear_each_other_both_ring() {
     let mut team = Team::new(&TEAM);
     team.act(2, |room| fire(room, "db1"));
-    team.sites.offline.insert(0);
+    team.sites.offline.insert(2);
     team.wait(100);
-    assert_eq!(team.take_rings(), [(0, 1), (0, 2), (1, 2)]);
+    assert_eq!(team.take_rings(), [(0, 1), (0, 2), (2, 2)]);
 }
 
 #[test]
