@@ -358,7 +358,7 @@ export class Room {
     else this.typing.receive(entry.nick, stanza);
     if (!this.occupancy.archived) this.history.atStart = this.history.atEnd = true;
 
-    // A hand-over on another site can arrive without its message.
+    // The room logs nothing when the people whom it can page change, or when another site announces a hand-over.
     if (entry.changesAlerts && !entry.stored && !entry.nick) void this.alerts.refresh();
     if (entry.notice === "shared" || (entry.kind === "other" && !entry.stored)) return;
     if (wasJoined) this.#receiveLive(entry);

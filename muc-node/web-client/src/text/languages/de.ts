@@ -241,6 +241,8 @@ export default {
     "conversation-moved": "Ihre Nachrichten wurden in einer neuen Unterhaltung gesendet",
     "file-in-other-room": "Ihre Datei gehört zu einem anderen Raum: Laden Sie sie hier erneut hoch",
     "file-gone": "Ihre Datei ist abgelaufen oder wurde gelöscht: Laden Sie sie erneut hoch",
+    "nobody-to-page":
+      "Ein kritischer Alarm hat niemanden erreicht. Wer Benachrichtigungen einschaltet, wird sofort alarmiert.",
   },
   noticeDetails: {
     since: "Beginn des Ausfalls: {start}.",

@@ -223,6 +223,7 @@ const texts = {
     "conversation-moved": "Your messages were sent in a new conversation",
     "file-in-other-room": "Your file belongs to another room: upload it again to share it here",
     "file-gone": "Your file has expired or was deleted: upload it again",
+    "nobody-to-page": "A critical alert has paged nobody. Whoever turns on notifications is paged at once.",
   },
   noticeDetails: {
     since: "The outage began: {start}.",

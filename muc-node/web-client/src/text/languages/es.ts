@@ -240,6 +240,8 @@ export default {
     "conversation-moved": "Tus mensajes se enviaron en una conversación nueva",
     "file-in-other-room": "Tu archivo pertenece a otra sala: vuelve a subirlo para compartirlo aquí",
     "file-gone": "Tu archivo caducó o se eliminó: vuelve a subirlo",
+    "nobody-to-page":
+      "Una alerta crítica no avisó a nadie. Quien active las notificaciones recibirá el aviso de inmediato.",
   },
   noticeDetails: {
     since: "Inicio del corte: {start}.",

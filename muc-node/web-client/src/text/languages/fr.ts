@@ -240,6 +240,8 @@ export default {
     "conversation-moved": "Vos messages ont été envoyés dans une nouvelle conversation",
     "file-in-other-room": "Votre fichier appartient à un autre salon : joignez-le de nouveau ici",
     "file-gone": "Votre fichier a expiré ou a été supprimé : joignez-le de nouveau",
+    "nobody-to-page":
+      "Une alerte critique n’a joint personne. Quiconque active les notifications sera alerté aussitôt.",
   },
   noticeDetails: {
     since: "Début de la coupure : {start}.",
