@@ -167,7 +167,8 @@ fn entry_of_an_anonymous_room_has_only_nicks_and_a_user_cannot_forge_one() {
         &format!("<paged xmlns='{NS}' alerts='1' attempt='1' people='9' sequence='1'>{forged}</paged>"),
     );
     let entry = ring(&mut room, &effects).log_rows().pop().unwrap();
-    let text = String::from_utf8_lossy(&entry.payload) + list(&mut room).xml.split("<alerts").nth(1).unwrap();
+    let xml = list(&mut room).xml;
+    let text = format!("{}{}", String::from_utf8_lossy(&entry.payload), xml.split_once("<alerts").unwrap().1);
     assert!(text.contains("people='4'") && text.contains("paged='4'") && text.contains("'Bob'"), "{text}");
     assert!(["mia", "bob", "hq.lit'", "Eve"].iter().all(|secret| !text.contains(secret)), "{text}");
 }
