@@ -43,6 +43,8 @@ impl Fleet {
         hub.ok("peer save-identity identity.yaml").await;
 
         let mut standby = init("standby", "").await;
+        // Its ordinary users may not read the hub's rooms, and could therefore not check the files.
+        standby.add_to_service(&format!("  admins: [{ACCOUNT}@{}]", standby.domain));
         standby.start().await;
         let standby_link = Proxy::start(hub.ports.s2s.addr())?;
         hub.pair(&standby, standby_link.addr(), &format!("--standby={STANDBY_HOST}:{}", standby.ports.s2s.number()))
