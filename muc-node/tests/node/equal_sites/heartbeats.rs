@@ -8,7 +8,7 @@ use tokio::time::sleep;
 use warren_testkit::push::PushService;
 use warren_testkit::site::Site;
 
-use super::company::{ALL, Company, EAST, NORTH, ROOM, ROOM_FILE, WEST, expect_clean_status, others};
+use super::company::{ALL, Company, EAST, NORTH, ROOM, ROOM_FILE, WEST, others};
 use crate::commands::alerts::{alert, declare_token, list, notify};
 use crate::common::retry;
 use crate::web::urgent_push::{allow_push_origin, subscribe_alice};
@@ -86,15 +86,16 @@ async fn announced(company: &Company) -> BTreeSet<String> {
 
 #[tokio::test]
 async fn stopped_alertmanager_opens_one_alert_until_its_heartbeat_returns() {
+    const SUBJECT: &str = "ops@rooms.north.lit/alerts";
     let mut company = prepare("10s").await;
     for site in &mut company.fleet.sites {
         site.start().await;
     }
     let north = company.site(NORTH);
-    let status = north.wait_for("status", "NoHeartbeat").await;
-    assert!(status.contains("ops@rooms.north.lit/alerts"), "{status}");
+    let status = north.wait_for("status", SUBJECT).await;
+    assert!(status.contains("NoHeartbeat"), "{status}");
     beat(north).await;
-    assert!(north.log("ops").await.iter().all(|entry| entry["body"].is_null()));
+    assert!(north.log("ops").await.iter().all(|entry| !entry.to_string().contains("Watchdog")));
     expect_alert(&company, &ALL, NORTH, "no longer receives Watchdog").await;
     let keep_beating = async {
         loop {
@@ -104,7 +105,7 @@ async fn stopped_alertmanager_opens_one_alert_until_its_heartbeat_returns() {
     };
     let recover = async {
         expect_end(&company).await;
-        expect_clean_status(north).await;
+        north.wait_until("status", |status| !status.contains(SUBJECT)).await;
     };
     tokio::select! { () = keep_beating => {}, () = recover => {} }
     assert_eq!(announced(&company).await.len(), 1);

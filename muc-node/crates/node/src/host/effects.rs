@@ -42,6 +42,7 @@ impl HostedRoom {
             }
             InputKind::Command { .. } => self.run_command(item, cx),
             InputKind::Fence => self.feed_room(Input::Fence, Some(item), cx),
+            InputKind::Stopping => self.feed_room(Input::Stopping, Some(item), cx),
             InputKind::Declare(declared) => {
                 let declared = declared.clone();
                 self.declare(declared, item, cx);

@@ -248,7 +248,7 @@ impl RoomHost {
         self.for_each_room(now, |hosted, cx| {
             hosted.flush_deferred(cx);
             if hosted.accepts_input() && hosted.room().is_some_and(|room| room.config().expects_heartbeat()) {
-                hosted.feed_room(warren_room::Input::Stopping, None, cx);
+                hosted.run(QueuedInput::new(InputKind::Stopping, now.mono), cx);
             }
             hosted.flush(cx);
         });

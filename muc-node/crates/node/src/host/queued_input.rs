@@ -24,6 +24,8 @@ pub(super) enum InputKind {
     },
     /// The handover of the room's shard was cancelled. See [`warren_room::Input::Fence`].
     Fence,
+    /// The node is shutting down. As uncommitted input, it keeps the link open until the room's response has left.
+    Stopping,
     /// An administrator's command.
     Command {
         /// Identifies the command in its result.
@@ -60,7 +62,7 @@ impl QueuedInput {
         match &self.kind {
             InputKind::Stanza(stanza) => stanza.memory_size(),
             InputKind::Declare(_) | InputKind::Command { .. } => 1024,
-            InputKind::Withdraw { .. } | InputKind::Duplicate | InputKind::Fence => 128,
+            InputKind::Withdraw { .. } | InputKind::Duplicate | InputKind::Fence | InputKind::Stopping => 128,
         }
     }
 
@@ -105,7 +107,11 @@ impl QueuedInput {
             // because retries block the room.
             InputKind::Withdraw { .. } | InputKind::Fence => 10,
             InputKind::Stanza(_) if self.is_leave() => 10,
-            InputKind::Stanza(_) | InputKind::Declare(_) | InputKind::Duplicate | InputKind::Command { .. } => 2,
+            InputKind::Stanza(_)
+            | InputKind::Declare(_)
+            | InputKind::Duplicate
+            | InputKind::Command { .. }
+            | InputKind::Stopping => 2,
         }
     }
 }
