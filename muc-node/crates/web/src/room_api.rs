@@ -39,8 +39,9 @@ use crate::site::Website;
 use crate::webhook::{json_line, refuse, room_segment};
 
 const MAX_REQUESTS_PER_MINUTE: u32 = 120;
-/// For all rooms together. It leaves most of the node's capacity for calls to the administrators.
-const MAX_CONCURRENT_CALLS: usize = 16;
+/// For the timelines of all rooms, and again for their other calls. It leaves most of the node's capacity for calls to
+/// the administrators.
+const MAX_CONCURRENT_CALLS: usize = 8;
 /// Leaves time for the response to arrive before a client with the common timeout of 30 s gives up.
 const CALL_TIMEOUT: Duration = Duration::from_secs(27);
 const MAX_BODY_BYTES: usize = 4096;
@@ -49,12 +50,15 @@ const DEFAULT_PERIOD: SignedDuration = SignedDuration::from_hours(7 * 24);
 #[derive(Debug)]
 pub(super) struct Limits {
     rates: Mutex<Keyed<BareJid>>,
+    /// A timeline can take seconds, and must not delay another room's hand-over.
+    timelines: Semaphore,
     calls: Semaphore,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { rates: Mutex::default(), calls: Semaphore::new(MAX_CONCURRENT_CALLS) }
+        let slots = || Semaphore::new(MAX_CONCURRENT_CALLS);
+        Self { rates: Mutex::default(), timelines: slots(), calls: slots() }
     }
 }
 
@@ -142,8 +146,10 @@ impl Team {
     async fn call(&self, request: impl FnOnce(BareJid) -> Request) -> Result<Vec<Reply>, Refusal> {
         let services = self.site.services();
         let request = request(self.room.clone());
+        let limits = &services.room_api;
+        let slots = if matches!(request, Request::Timeline { .. }) { &limits.timelines } else { &limits.calls };
         let replies = async {
-            let _permit = services.room_api.calls.acquire().await;
+            let _permit = slots.acquire().await;
             services.api.call(Caller::Team { room: self.room.clone() }, request).try_collect::<Vec<_>>().await
         };
         let unavailable = || Refusal::new(StatusCode::SERVICE_UNAVAILABLE, "the room is not available: try again");
