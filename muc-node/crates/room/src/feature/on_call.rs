@@ -50,8 +50,8 @@ pub(crate) struct OnCall {
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OnCallState {
     latest: Option<HandOver>,
-    /// The newest version that has a message. A scheduler that confirms the same person adds none.
-    logged: UnixMs,
+    /// This site has written a message for the present duty.
+    has_logged: bool,
 }
 
 impl OnCallState {
@@ -88,9 +88,12 @@ impl OnCallState {
     }
 }
 
-fn store(room: &mut Room, hand_over: HandOver, logged: UnixMs) {
-    room.features.on_call = OnCallState { latest: Some(hand_over), logged };
-    room.outbox.persist(room.features.on_call.to_row());
+/// Stores a hand-over for which this site writes no message.
+fn store(room: &mut Room, hand_over: HandOver) {
+    let state = &mut room.features.on_call;
+    state.has_logged &= state.latest.as_ref().is_some_and(|latest| latest.since == hand_over.since);
+    state.latest = Some(hand_over);
+    room.outbox.persist(state.to_row());
 }
 
 fn next(room: &Room, user: Option<BareJid>) -> HandOver {
@@ -110,12 +113,12 @@ fn to_element(hand_over: &HandOver) -> El {
     El::ns("on-call", NS).attr("v", hand_over.version.0.to_string()).attr_opt("nick", nick)
 }
 
-/// Stores a hand-over of this site, and returns the content of its message.
+/// Stores a hand-over, and returns the content of its message.
 fn apply(room: &mut Room, hand_over: HandOver) -> Content {
     let name = if hand_over.user.is_some() { &hand_over.name } else { "Nobody" };
     let content = Content::from_iter([El::new("body").text(&format!("{name} is on call.")), to_element(&hand_over)]);
-    let version = hand_over.version;
-    store(room, hand_over, version);
+    room.features.on_call = OnCallState { latest: Some(hand_over), has_logged: true };
+    room.outbox.persist(room.features.on_call.to_row());
     content
 }
 
@@ -248,11 +251,9 @@ pub(super) fn hand_over(room: &mut Room, name: Option<&str>) -> Result<(), Error
         return Err(Error::Unavailable(PRIMARY_UNREACHABLE.to_owned()));
     }
     let hand_over = next(room, user);
-    let state = &room.features.on_call;
-    if state.is(&room.info, hand_over.user.as_ref()) {
-        // The new version still outdates a hand-over on a site that is unreachable.
-        let logged = state.logged;
-        store(room, hand_over, logged);
+    if room.features.on_call.is(&room.info, hand_over.user.as_ref()) {
+        // A scheduler's confirmation needs no message, but outdates a hand-over on a site that is unreachable.
+        store(room, hand_over);
     } else {
         apply_for_service(room, hand_over);
     }
@@ -266,21 +267,19 @@ pub(crate) fn merge(room: &mut Room, announced: &HandOver) {
     }
     let state = &room.features.on_call;
     let is_other_person = !state.is(&room.info, announced.user.as_ref());
-    match state.latest.as_ref().filter(|latest| *latest >= announced) {
-        // A confirmation has won, and the newest message would name the wrong person.
-        Some(latest) if is_other_person && state.logged < announced.version => {
-            let latest = latest.clone();
-            apply_for_service(room, latest);
-        }
-        Some(_) => {}
-        None => {
-            store(room, announced.clone(), announced.version);
-            if is_other_person {
-                let change = StanzaWriter::new(MessageType::Groupchat).from(room.info.jid().as_str());
-                let change = change.el(to_element(announced)).finish();
-                room.broadcast(None, change);
-            }
-        }
+    let latest = state.latest.as_ref();
+    if latest.is_some_and(|latest| latest >= announced) {
+        return;
+    }
+    // A confirmation has no message, so the newest one would name the person whom this site has put on call.
+    if is_other_person && state.has_logged && latest.is_some_and(|latest| latest.since > announced.since) {
+        return apply_for_service(room, announced.clone());
+    }
+    store(room, announced.clone());
+    if is_other_person {
+        let change = StanzaWriter::new(MessageType::Groupchat).from(room.info.jid().as_str());
+        let change = change.el(to_element(announced)).finish();
+        room.broadcast(None, change);
     }
 }
 
@@ -299,5 +298,5 @@ pub fn erased_on_call_row(rows: &RoomRows, user: &BareJid, is_of_equal_site: boo
     let current = state.latest.as_ref()?.user.as_ref()?;
     let is_user = current == user || is_of_equal_site && current.node() == user.node();
     let latest = state.next(now, None, String::new());
-    is_user.then(|| OnCallState { logged: latest.version, latest: Some(latest) }.to_row())
+    is_user.then(|| OnCallState { latest: Some(latest), has_logged: false }.to_row())
 }

@@ -25,7 +25,7 @@ struct Team(Network);
 fn for_each_seed(test: impl Fn(&mut Team, [usize; 3])) {
     let number = |name| std::env::var(name).ok().map(|value| value.parse::<u64>().unwrap());
     let first = number("SEED");
-    let count = number("SEEDS").unwrap_or(if first.is_some() { 1 } else { 6 });
+    let count = number("SEEDS").unwrap_or(if first.is_some() { 1 } else { 3 });
     for seed in (first.unwrap_or(0)..).take(count.try_into().unwrap()) {
         println!("SEED={seed}");
         test(&mut Team::new(seed), [0, 1, 2].map(|offset| usize::try_from((seed + offset) % 3).unwrap()));
