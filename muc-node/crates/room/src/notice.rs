@@ -191,8 +191,15 @@ fn name_sites(text: &str, people: &People) -> String {
 }
 
 /// Whether a log row is a notice.
-pub(crate) fn is_notice(logged: &DecodedRow) -> bool {
+fn is_notice(logged: &DecodedRow) -> bool {
     notice_type(&logged.row, &logged.payload).is_some()
+}
+
+/// Whether a log row is one that the room never sends to a peer: a notice, or its own record of a page.
+pub(crate) fn is_local_only(logged: &DecodedRow) -> bool {
+    let is_page =
+        |message: &Message| Content::parse(&message.content).is_ok_and(|it| it.has("paged", ns::WARREN_ALERTS));
+    is_notice(logged) || logged.row.nick.is_empty() && matches!(&logged.payload, Payload::Message(it) if is_page(it))
 }
 
 /// The `type` of the notice in a log row, such as `unreachable`, or `None` if the row is not a notice.

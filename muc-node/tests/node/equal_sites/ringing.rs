@@ -60,10 +60,12 @@ impl Team {
         assert!(request.is_none(), "{request:?}");
     }
 
-    async fn expect_paged(&self, site: usize) {
+    /// Alice's nick on each site is its domain.
+    async fn expect_paged(&self, site: usize, by: usize) {
+        let nick = self.company.site(by).domain;
         retry(async || {
             let rows = list(self.company.site(site), "ops").await?;
-            ensure!(rows.len() == 1 && rows[0]["paged"] == json!(["alice"]), "site {site} has {rows:?}");
+            ensure!(rows.len() == 1 && rows[0]["paged"] == json!([nick]), "site {site} has {rows:?}");
             Ok(())
         })
         .await;
@@ -82,7 +84,7 @@ async fn page_that_reaches_nobody_shows_and_then_rings_the_first_phone_once_unti
     team.company.site(EAST).create_ntfy_topic("alice").await.unwrap();
     let (_, sequence) = team.next_page("DiskFull").await;
     for site in ALL {
-        team.expect_paged(site).await;
+        team.expect_paged(site, EAST).await;
     }
     team.report(WEST, "DiskFull", "resolved").await;
     assert_eq!(team.ntfy.next().await.payload["clear"], sequence);
@@ -119,13 +121,18 @@ async fn next_site_rings_for_one_that_cannot_and_a_rebuilt_site_does_not_ring_ag
     team.report(EAST, "DiskFull", "firing").await;
     let (site, sequence) = team.next_page("DiskFull").await;
     assert_eq!(site, NORTH, "the sites after the first follow by address");
-    team.expect_paged(EAST).await;
+    team.expect_paged(EAST, NORTH).await;
     team.routes[EAST].heal();
 
     team.company.lose(EAST).await;
     team.company.rebuild(EAST).await;
-    team.expect_paged(EAST).await;
-    team.expect_silence().await;
+    team.expect_paged(EAST, NORTH).await;
+    // The first reminder may be due by now.
+    let mut rung = vec![sequence.clone()];
+    while let Some(mut request) = team.ntfy.next_within(ALL_TURNS).await {
+        assert!(!rung.contains(&request.payload["sequence_id"]), "{request:?}");
+        rung.push(request.payload["sequence_id"].take());
+    }
     team.report(EAST, "DiskFull", "resolved").await;
-    assert_eq!(team.ntfy.next().await.payload["clear"], sequence);
+    while team.ntfy.next().await.payload["clear"] != sequence {}
 }

@@ -29,7 +29,7 @@ use warren_xmpp::Content;
 use self::audience::{Audience, Readers};
 use self::backlog::Backlog;
 use self::deliveries::Deliveries;
-pub(super) use self::deliveries::{erase, on_append, paged_by};
+pub(super) use self::deliveries::{erase, erased_rows, on_append, paged_by};
 pub use self::paged::Paged;
 use self::pages::Pages;
 use self::paging::Duty;

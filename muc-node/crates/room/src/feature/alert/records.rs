@@ -57,7 +57,7 @@ pub fn erased_alert_rows(rows: &RoomRows, user: &BareJid, is_of_equal_site: bool
         let since = if let Key::Alert(id) = key { schedule.since(id) } else { None };
         to_row(key.to_string(), set.fact(key).map(|fact| Record::Set(fact, since)))
     };
-    keys.into_iter().map(row).collect()
+    keys.into_iter().map(row).chain(crate::feature::push::erased_rows(rows, user)).collect()
 }
 
 impl Alerts {

@@ -9,7 +9,7 @@ use serde_bytes::ByteBuf;
 use warren_alerts::{Alert, Counts, Id};
 use warren_model::gcra::{Gcra, Rate};
 use warren_model::notification::{Notification, PageReached, PagedAlert, Reason};
-use warren_model::{LogKind, RecordRow, Seq};
+use warren_model::{LogKind, RecordRow, RoomRows, Row, Seq};
 use warren_xmpp::{Content, Head, MessageType};
 
 use super::audience::Readers;
@@ -181,7 +181,9 @@ pub(super) fn settle(room: &mut Room) {
             state.ledger.prune(set, view.now.wall);
         }
     }
-    state.ledger.save(outbox);
+    for row in state.ledger.take_changes() {
+        outbox.persist(row);
+    }
 }
 
 /// Each site clears its own pages. The first also clears those of the others, which may be gone.
@@ -215,4 +217,15 @@ pub(in crate::feature) fn paged_by<'a>(room: &'a Room, alert: &'a Alert) -> (BTr
 pub(in crate::feature) fn erase(room: &mut Room, user: &BareJid) {
     let nick = on_call::name_of(room.view(), user);
     room.features.push.deliveries.ledger.erase(&nick);
+}
+
+/// The same for a stored room.
+pub(in crate::feature) fn erased_rows(rows: &RoomRows, user: &BareJid) -> Vec<Row> {
+    let mut ledger = Ledger::restore(&rows.records);
+    let listed = rows.affiliations.iter().filter(|row| row.jid == *user);
+    let nicks = listed.flat_map(|row| [row.nick.as_deref(), row.last_nick.as_deref()]);
+    for nick in nicks.chain([user.node().map(|name| name.as_str())]).flatten() {
+        ledger.erase(nick);
+    }
+    ledger.take_changes()
 }

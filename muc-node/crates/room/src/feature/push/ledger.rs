@@ -12,7 +12,6 @@ use warren_model::{RecordRow, Row, UnixMs};
 use super::cover::{MAX_LOGGED_SCOPES, is_open_and_critical};
 use super::paged::{MAX_RECIPIENTS, Paged};
 use super::paging::Paging;
-use crate::state::Outbox;
 
 /// The start of the key of every [`Record`].
 const KEY_PREFIX: &str = "paged";
@@ -171,15 +170,17 @@ impl Ledger {
         self.changed_pages.extend(self.shown.extract_if(.., is_unused).map(|(sequence, _)| sequence));
     }
 
-    pub(super) fn save(&mut self, outbox: &mut Outbox) {
-        for scope in std::mem::take(&mut self.changed_scopes) {
+    /// The records that have changed since the last call.
+    pub(super) fn take_changes(&mut self) -> Vec<Row> {
+        let reached = std::mem::take(&mut self.changed_scopes).into_iter().map(|scope| {
             let record = self.reached.get(&scope).map(|reached| Record::Reached(scope, reached.clone()));
-            outbox.persist(to_row(format!("{KEY_PREFIX} {scope}"), record));
-        }
-        for sequence in std::mem::take(&mut self.changed_pages) {
+            to_row(format!("{KEY_PREFIX} {scope}"), record)
+        });
+        let shown = std::mem::take(&mut self.changed_pages).into_iter().map(|sequence| {
             let record = self.shown.get(&sequence).map(|shown| Record::Shown(sequence, shown.clone()));
-            outbox.persist(to_row(format!("{KEY_PREFIX}-shown {sequence}"), record));
-        }
+            to_row(format!("{KEY_PREFIX}-shown {sequence}"), record)
+        });
+        reached.chain(shown).collect()
     }
 }
 

@@ -314,7 +314,7 @@ impl JoinSender<'_> {
             .history()
             .since(since)
             .rev()
-            .filter(|logged| !self.room.federation.peer_already_has(peer, logged) && !notice::is_notice(logged))
+            .filter(|logged| !self.room.federation.peer_already_has(peer, logged) && !notice::is_local_only(logged))
             .take(limits.max_stanzas())
             .cloned()
             .collect();

@@ -82,7 +82,7 @@ impl Resumption<'_> {
 
         // A reloaded room has the ids of its own messages only in the join history.
         let history = self.room.log.history().iter();
-        let own = history.filter(|logged| logged.row.ingress.is_none() && !notice::is_notice(logged));
+        let own = history.filter(|logged| logged.row.ingress.is_none() && !notice::is_local_only(logged));
         let messages = own.map(|logged| (info.jid(), logged.row.seq, logged.row.at)).chain(state.seen.arrivals());
         let starts = messages.filter(|(origin, ..)| self.is_in_subtree(origin)).filter_map(|(origin, seq, at)| {
             let before = Seq(seq.0.saturating_sub(1));

@@ -129,10 +129,10 @@ fn alert_that_reaches_nobody_shows_and_pages_the_first_subscriber() {
 
 #[test]
 fn nobody_to_page_is_no_verdict_on_people_whose_devices_the_site_cannot_know() {
-    let mut room = room_with(config());
+    let mut config = config();
+    config.affiliations.insert("eve@elsewhere.lit".parse().unwrap(), Affiliation::Member);
+    let mut room = room_with(config);
     subscribe(&mut room, &[]);
-    room.join("eve@elsewhere.lit/r", "Eve");
-    room.advance(SECOND);
     fire(&mut room, "db1");
     assert_eq!((room.room.pageable(), room.log_contains("nobody-to-page")), (None, false));
 
@@ -151,6 +151,10 @@ fn alert_lists_whom_its_pages_have_reached_until_an_erasure() {
     room.restart();
     let xml = list(&mut room).xml;
     assert!(xml.contains("paged='1'") && xml.contains("<paged nick='Lisa'/>"), "{xml}");
+    let stored = room.store.load_room(room.room.jid(), warren_room::HISTORY_WINDOW).unwrap();
+    let offline = warren_room::erasure::erased_alert_rows(&stored, &account("lisa"), false);
+    let [Row::Record(record)] = &offline[..] else { panic!("{offline:?}") };
+    assert!(record.key.starts_with("paged") && !String::from_utf8_lossy(&record.body).contains("Lisa"));
     room.erase_user("lisa@hq.lit");
     assert!(!records_contain(&room, "Lisa") && !room.log_contains("<to nick='Lisa'/>"));
 }
