@@ -124,6 +124,7 @@ pub(crate) fn on_report(room: &mut Room, report: &PageReport) {
 
 pub(crate) fn on_reached(room: &mut Room, reached: &PageReached) {
     room.features.push.pages.on_reached(reached.due, &reached.users);
+    room.features.push.reach.on_reached(&reached.users);
     deliveries::on_reached(room, reached);
 }
 

@@ -118,6 +118,10 @@ impl Pages {
         }
     }
 
+    pub(super) fn owes(&self, user: &BareJid) -> bool {
+        self.owed.contains_key(user)
+    }
+
     /// Owes `users` the current pages, from the oldest that `is_wanted`, although they have fallen due earlier.
     pub(super) fn summon<'a>(
         &mut self,

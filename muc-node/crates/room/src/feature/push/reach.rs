@@ -39,6 +39,8 @@ pub(super) struct Reach {
     empty_since: Option<Duration>,
     /// See [`warren_model::PagingStatus::pageable`].
     pageable: Option<u32>,
+    /// The users whom a page has reached although the census lacks them, because the groups follow a subscription late.
+    reached_early: BTreeSet<BareJid>,
     notices: Gcra,
 }
 
@@ -60,6 +62,12 @@ impl Reach {
         let recount = self.census.as_ref().filter(|_| self.is_outdated).map(|census| census.at + COUNTING_INTERVAL);
         let verdict = self.empty_since.filter(|_| self.pageable != Some(0)).map(|since| since + CONNECTING_TIME);
         recount.into_iter().chain(verdict).min()
+    }
+
+    pub(super) fn on_reached(&mut self, users: &[BareJid]) {
+        if let Some(census) = &self.census {
+            self.reached_early.extend(users.iter().filter(|user| !census.users.contains(*user)).cloned());
+        }
     }
 
     /// Whether this site is known to have nobody to page.
@@ -203,7 +211,9 @@ fn count(room: &mut Room, groups: Arc<Groups>, on_call: Option<&Person>) {
     let had_device = old.groups.members(&Group::Pageable);
     // Somebody who merely enters the room waits for the next reminder.
     let subscribers = new.users.difference(&old.users).filter(|it| old.users.is_empty() || !had_device.contains(*it));
+    let subscribers: Vec<_> = subscribers.filter(|it| !reach.reached_early.contains(*it) && !pages.owes(it)).collect();
     pages.summon(subscribers, alerts, |_| true, now);
+    reach.reached_early.retain(|user| !new.users.contains(user) && alerts.schedule().has_alerts());
     let is_for_duty = |id| alerts.set().get(id).is_some_and(is_for_on_call);
     if let Some(person) = on_call.filter(|_| new.can_page_on_call && new.on_call != old.on_call) {
         pages.summon(new.users.get(&person.jid), alerts, |attempt| is_for_duty(attempt.id), now);

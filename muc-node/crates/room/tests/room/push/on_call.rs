@@ -128,6 +128,20 @@ fn alert_that_reaches_nobody_shows_and_pages_the_first_subscriber() {
 }
 
 #[test]
+fn subscriber_whose_page_overtakes_the_news_of_the_device_is_not_paged_again() {
+    for is_reported in [true, false] {
+        let mut room = room_with(config());
+        subscribe(&mut room, &[]);
+        room.reports_pages = is_reported;
+        let effects = fire(&mut room, "db1");
+        if is_reported {
+            ring(&mut room, &effects);
+        }
+        assert_eq!(pages(&subscribe(&mut room, &["mia"]).followed_by(room.advance(10 * SECOND))), "");
+    }
+}
+
+#[test]
 fn nobody_to_page_is_no_verdict_on_people_whose_devices_the_site_cannot_know() {
     let mut config = config();
     config.affiliations.insert("eve@elsewhere.lit".parse().unwrap(), Affiliation::Member);
