@@ -261,6 +261,7 @@ test("the header shows who is on call, and a warning stays until that person can
 
   await ann.press(".on-call");
   await ann.waitFor("dialog li", "Tina Berg");
+  assert.equal((await ann.texts("dialog li")).length, 1, "neither the user nor a webhook is offered");
   await inspect(ann, "on-call-dialog");
   await ann.press("dialog li button", "Hand over");
   await ann.waitForNo("dialog");

@@ -1,5 +1,5 @@
 // Who is on call, the dialog that changes it, and the warning when a page would not arrive.
-import { useEffect, useState } from "preact/hooks";
+import { useCallback, useEffect, useState } from "preact/hooks";
 import { href } from "../browser/route";
 import { isGuest } from "../state/people";
 import type { Room } from "../state/room";
@@ -7,10 +7,9 @@ import { t } from "../text/catalogue";
 import { formatNames } from "../text/format";
 import { handOver } from "../xmpp/administration";
 import { PersonLabel } from "./choices";
-import { usePeople } from "./completion";
 import { Filter, Problem } from "./controls";
 import { Dialog } from "./dialogs/dialog";
-import { useAction, useShell } from "./hooks";
+import { useAction, useLoaded, useShell } from "./hooks";
 import { Icon } from "./icon";
 
 /** A new subscription causes no message, so the warning asks whether it still applies. */
@@ -30,7 +29,11 @@ export function OnCallDialog({ room }: { room: Room }) {
   const [search, setSearch] = useState("");
   const { busy, error, run } = useAction();
   const { onCall } = room.alerts.listing;
-  const people = usePeople(`@${search.trim()}`, room).filter(({ name }) => name !== onCall?.nick);
+  const { value: found } = useLoaded(useCallback(() => room.mentions.search(search.trim()), [room, search]));
+  const people = [...new Map(found?.map((person) => [person.jid || person.name, person])).values()].filter(
+    ({ jid, name }) =>
+      name !== onCall?.nick && (jid ? jid !== client.account.jid && !isGuest(jid) : name !== room.nick),
+  );
   const button = (label: string, name: string, className?: string) => {
     const choose = async () => {
       await handOver(client.link, room.jid, name);
@@ -56,7 +59,7 @@ export function OnCallDialog({ room }: { room: Room }) {
       </div>
       <Problem error={error} />
       <Filter label={t.filterPeople} onChange={setSearch} />
-      {search && people.length === 0 && (
+      {search && found && people.length === 0 && (
         <p class="empty" role="status">
           {t.noMatches}
         </p>

@@ -54,7 +54,7 @@ async fn button_of_a_combined_page_acknowledges_all_of_its_alerts() {
 
 #[tokio::test]
 async fn button_ends_with_the_topic_or_the_access_of_its_person() {
-    for command in [None, Some("account disable ann"), Some("ban ann@example.test --room bridge")] {
+    for command in [None, Some("account disable ann"), Some("ban ann@example.test --all-rooms")] {
         let ntfy = PushService::start().await;
         let push = PushSite::with_ntfy(&ntfy).await;
         push.alert("DiskFull", "firing").await;

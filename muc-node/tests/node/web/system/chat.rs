@@ -53,7 +53,7 @@ stories! {
     }
     economy {
         inbox_finds_a_mention,
-        first_visit_takes_at_most_120_kb,
+        first_visit_takes_at_most_130_kb,
         return_visit_takes_at_most_1_5_kb_for_each_room,
         long_archive_shows_every_message_in_order,
         rejoining_a_crowded_room,

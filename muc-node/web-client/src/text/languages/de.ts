@@ -425,7 +425,7 @@ export default {
   nobodyPaged: "Niemand wurde alarmiert",
 
   onCall: "Bereitschaft",
-  onCallHint: "Ein Alarm, der niemanden nennt, erreicht zuerst diese Person und nach fünf Minuten den ganzen Raum.",
+  onCallHint: "Ein Alarm, der niemanden nennt, erreicht zuerst die Bereitschaft und nach fünf Minuten den ganzen Raum.",
   isOnCall: (person) => `${person} hat Bereitschaft`,
   youAreOnCall: "Sie haben Bereitschaft",
   nobodyOnCall: "Niemand hat Bereitschaft",

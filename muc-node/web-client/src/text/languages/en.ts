@@ -406,7 +406,7 @@ const texts = {
   nobodyPaged: "Nobody was paged",
 
   onCall: "On call",
-  onCallHint: "An alert that names nobody pages this person first, and the whole room after five minutes.",
+  onCallHint: "An alert that names nobody pages the person on call first, and the whole room after five minutes.",
   isOnCall: (person: string) => `${person} is on call`,
   youAreOnCall: "You are on call",
   nobodyOnCall: "Nobody is on call",

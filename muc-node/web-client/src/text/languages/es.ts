@@ -417,7 +417,8 @@ export default {
   nobodyPaged: "No se avisó a nadie",
 
   onCall: "Guardia",
-  onCallHint: "Una alerta que no nombra a nadie avisa primero a esta persona, y a toda la sala a los cinco minutos.",
+  onCallHint:
+    "Una alerta que no nombra a nadie avisa primero a quien está de guardia, y a toda la sala a los cinco minutos.",
   isOnCall: (person) => `${person} está de guardia`,
   youAreOnCall: "Estás de guardia",
   nobodyOnCall: "Nadie está de guardia",

@@ -424,7 +424,7 @@ export default {
 
   onCall: "Astreinte",
   onCallHint:
-    "Une alerte qui ne nomme personne prévient d’abord cette personne, puis tout le salon après cinq minutes.",
+    "Une alerte qui ne nomme personne prévient d’abord la personne d’astreinte, puis tout le salon après cinq minutes.",
   isOnCall: (person) => `${person} est d’astreinte`,
   youAreOnCall: "Vous êtes d’astreinte",
   nobodyOnCall: "Personne n’est d’astreinte",
