@@ -24,12 +24,12 @@ use warren_model::fault::injected;
 use warren_model::gcra::{Gcra, Keyed, Rate};
 use warren_model::notification::{Notification, PageReached, PageReport, PushRequest, Reason};
 use warren_model::{QueryResult, RecordRow, UnixMs};
-use warren_xmpp::Content;
+use warren_xmpp::{Content, ns};
 
 use self::audience::{Audience, Readers};
 use self::backlog::Backlog;
 use self::deliveries::Deliveries;
-pub(super) use self::deliveries::{erase, erased_rows, on_append, paged_by};
+pub(super) use self::deliveries::{erase, erased_rows, paged_by};
 pub use self::paged::Paged;
 use self::pages::Pages;
 use self::paging::Duty;
@@ -38,6 +38,7 @@ pub(super) use self::reach::can_page_on_call;
 pub(crate) use self::reach::pageable;
 use self::tracked::{Revision, Tracked};
 use self::turns::Phones;
+use super::alert::paging_ids;
 use super::notify::{USER_RATE, may_be_duplicate};
 use super::private::PrivateMessage;
 use super::urgent::{is_guest_of_any_site, is_page};
@@ -126,6 +127,18 @@ pub(crate) fn on_reached(room: &mut Room, reached: &PageReached) {
     room.features.push.pages.on_reached(reached.due, &reached.users);
     room.features.push.reach.on_reached(&reached.users);
     deliveries::on_reached(room, reached);
+}
+
+/// Handles a new log entry that concerns alerts.
+pub(super) fn on_append(room: &mut Room, logged: &DecodedRow, content: &Content) {
+    let info = &room.info;
+    let has_shared_phones = info.config().has_equal_sites()
+        && info.site().groups.as_ref().is_some_and(|groups| groups.shared_topics().next().is_some());
+    let has_text = content.has("body", ns::CLIENT);
+    if has_shared_phones && logged.row.ingress.is_some() && (has_text || !paging_ids(content).is_empty()) {
+        room.features.push.pages.gather(has_text, room.outbox.now().mono);
+    }
+    deliveries::on_append(room, logged, content);
 }
 
 /// Does what the peers must learn of in the same input.

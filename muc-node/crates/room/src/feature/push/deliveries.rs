@@ -107,7 +107,7 @@ pub(super) fn on_reached(room: &mut Room, reached: &PageReached) {
 }
 
 /// Folds a new log entry of any site.
-pub(in crate::feature) fn on_append(room: &mut Room, logged: &DecodedRow, content: &Content) {
+pub(super) fn on_append(room: &mut Room, logged: &DecodedRow, content: &Content) {
     let row = &logged.row;
     let is_from_room = row.jid.as_ref().map_or(row.ingress.is_none(), has_webhook_address);
     let Some(paged) = Paged::parse(content).filter(|_| is_from_room) else { return };

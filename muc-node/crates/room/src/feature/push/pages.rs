@@ -26,6 +26,9 @@ use crate::state::{Outbox, RoomView};
 /// A page without a report counts as failed after this time.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(90);
 
+/// How long a page waits for the rest of a message that arrives in parts.
+const GATHER_PERIOD: Duration = Duration::from_secs(2);
+
 /// The pages that one user has not got yet.
 #[derive(Debug)]
 struct Owed {
@@ -55,6 +58,8 @@ pub(super) struct Pages {
     /// The earliest [`Owed::retry_at`].
     next_retry: Option<Duration>,
     has_progress: bool,
+    /// See [`Self::gather`].
+    not_before: Duration,
     /// Limits the notifications for the people whom an alert does not name.
     bystanders: Gcra,
     pub lookup: Lookup,
@@ -94,7 +99,21 @@ impl Pages {
             return None;
         }
         let unrequested = (alerts.schedule().until() > self.requested).then_some(Duration::ZERO);
-        [unrequested, scheduled(alerts), self.next_retry].into_iter().flatten().min()
+        [unrequested, scheduled(alerts), self.next_retry]
+            .into_iter()
+            .flatten()
+            .min()
+            .map(|due| due.max(self.not_before))
+    }
+
+    /// Notes a part of a webhook's message, whose text comes last. The scopes of a page for its first parts would also
+    /// cover the later ones, for which a shared phone would then not ring.
+    pub(super) fn gather(&mut self, is_last: bool, now: Duration) {
+        if is_last {
+            self.not_before = Duration::ZERO;
+        } else if self.not_before == Duration::ZERO {
+            self.not_before = now + GATHER_PERIOD;
+        }
     }
 
     pub(super) fn on_report(&mut self, report: &PageReport, now: Duration) {
@@ -165,6 +184,7 @@ impl Pages {
         if self.deadline(alerts).is_none_or(|due| due > now) {
             return;
         }
+        self.not_before = Duration::ZERO;
         if scheduled(alerts).is_some_and(|due| due <= now) {
             alerts.advance_schedule(now);
         }

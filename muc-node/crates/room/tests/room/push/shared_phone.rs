@@ -86,7 +86,7 @@ impl Team {
         for at in ALL {
             team.sites.act(at, |room| room.join(&format!("bob@s{at}.lit/r"), &format!("Bob{at}")));
         }
-        team.sites.wait(15);
+        team.sites.wait(30);
         team
     }
 
@@ -214,16 +214,25 @@ fn withdrawal_and_hand_over_ring_once_more() {
     team.hand_over(1, "ann");
     team.act(1, |room| fire(room, "db1"));
     let id = list_for(&mut team.sites.rooms[2], "bob@s2.lit/r", "").rows.remove(0).id;
-    for kind in ["acknowledged", "withdrawn"] {
-        team.wait(6);
+    assert_eq!(team.take_rings(), [(0, 1)]);
+    for (kind, paging) in [("acknowledged", 0), ("withdrawn", 1)] {
         team.act(2, |room| mark(room, "bob@s2.lit/r", kind, &id));
-    }
-    for name in ["bob", "ann"] {
         team.wait(12);
-        team.hand_over(2, name);
+        assert_eq!(
+            ALL.map(|at| team.sites.rooms[at].room.alert_counts().paging),
+            [paging; 3],
+            "{}",
+            team.sites.shown(2)
+        );
     }
-    team.wait(20);
-    assert_eq!(team.take_rings(), [(0, 1); 3]);
+    assert_eq!(team.take_rings(), [(0, 1)]);
+    for name in ["bob", "ann"] {
+        team.hand_over(2, name);
+        team.wait(12);
+        let on_call = ALL.map(|at| team.sites.rooms[at].room.paging_status().on_call);
+        assert!(on_call.iter().all(|it| it.is_some() && *it == on_call[2]), "{on_call:?}");
+    }
+    assert_eq!(team.take_rings(), [(0, 1)]);
 }
 
 #[test]
