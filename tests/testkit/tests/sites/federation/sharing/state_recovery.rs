@@ -296,6 +296,8 @@ fn users_room_delivers_what_the_lost_hub_had_acknowledged() {
 #[test]
 fn copy_that_was_just_deleted_and_shared_again_gets_what_the_lost_hub_had_acknowledged() {
     let mut fleet = fleet_with_shared_room();
+    // The hub keeps its copy, so that its successor gets the message with which the ship proves its access.
+    fleet.invite(ANN, "plans", "ann@s0.lit");
     fleet.set_affiliation(ANN, "plans", "bob@s2.lit", "none");
     fleet.wait(10);
     assert!(fleet.stored(BOB.0, COPY).is_none());
