@@ -162,7 +162,8 @@ fn errors_in_the_accounts_secret_name_the_line_without_quoting_it() {
 fn room_gets_the_default_heartbeat_and_only_the_hash_of_its_api_token() {
     let webhooks = json!([{"name": "a", "heartbeat": {}, "tokenSecretRef": secret("token")}]);
     let room = json!({"api": {"tokenSecretRef": secret("token")}, "webhooks": webhooks});
-    let validated = validate(&direct_site(json!({}), room));
+    let declared = direct_site(json!({}), room);
+    let validated = validate(&declared);
     let clients = &validated.rooms[0].body.config.clients;
     let heartbeat = clients.webhooks["a"].heartbeat.as_ref().unwrap();
     assert_eq!((heartbeat.alert.as_str(), heartbeat.timeout.as_secs()), ("Watchdog", 120));
