@@ -198,12 +198,11 @@ function Counts({ list }: { list: AlertList }) {
   );
 }
 
-/** Keeps the ages, the times of the last reports and the number of people who can be paged current. */
+/** Keeps the ages and the times of the last reports current. */
 function useRefresh(list: AlertList) {
   useEffect(() => {
     const timer = setInterval(() => {
-      const { onCall, pageable } = list.listing;
-      if ((list.open > 0 || onCall || pageable) && !document.hidden) void list.refresh();
+      if (list.open > 0 && !document.hidden) void list.refresh();
     }, REFRESH_INTERVAL_MS);
     return () => clearInterval(timer);
   }, [list]);

@@ -1,5 +1,5 @@
 // Who is on call, the dialog that changes it, and the warning when a page would not arrive.
-import { useCallback, useEffect, useState } from "preact/hooks";
+import { useCallback, useState } from "preact/hooks";
 import { href } from "../browser/route";
 import { isGuest } from "../state/people";
 import type { Room } from "../state/room";
@@ -11,9 +11,6 @@ import { Filter, Problem } from "./controls";
 import { Dialog } from "./dialogs/dialog";
 import { useAction, useLoaded, useShell } from "./hooks";
 import { Icon } from "./icon";
-
-/** A new subscription causes no message, so the warning asks whether it still applies. */
-const WARNING_INTERVAL_MS = 10_000;
 
 export const mayHandOver = ({ context, occupancy }: Room) =>
   !isGuest(context.account.jid) && occupancy.self?.role !== "visitor";
@@ -98,13 +95,7 @@ export function OnCallFact({ room }: { room: Room }) {
 export function PagingWarning({ room }: { room: Room }) {
   const { account } = useShell().client;
   const { onCall, pageable } = room.alerts.listing;
-  const isShown = room.state === "ready" && (pageable === 0 || onCall?.isPageable === false);
-  useEffect(() => {
-    if (!isShown) return;
-    const timer = setInterval(() => document.hidden || void room.alerts.refresh(), WARNING_INTERVAL_MS);
-    return () => clearInterval(timer);
-  }, [room, isShown]);
-  if (!isShown) return null;
+  if (room.state !== "ready" || (pageable !== 0 && onCall?.isPageable !== false)) return null;
   const other = pageable !== 0 && !onCall?.isOwn && onCall;
   const own = pageable === 0 ? t.nobodyPageable : t.youAreNotPageable;
   return (
