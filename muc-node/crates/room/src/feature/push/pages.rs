@@ -111,7 +111,7 @@ impl Pages {
     pub(super) fn gather(&mut self, is_last: bool, now: Duration) {
         if is_last {
             self.not_before = Duration::ZERO;
-        } else if self.not_before == Duration::ZERO {
+        } else if self.not_before == Duration::ZERO || self.not_before + GATHER_PERIOD <= now {
             self.not_before = now + GATHER_PERIOD;
         }
     }
