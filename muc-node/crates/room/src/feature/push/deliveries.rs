@@ -141,15 +141,15 @@ pub(super) fn log_due(room: &mut Room) {
         let last = parts.pop().unwrap_or_default();
         for part in parts {
             unlisted -= part.len();
-            log(room, describe(&page, part.len(), part.to_vec()));
+            log(room, describe(&page, part.len(), part.to_vec()).as_ref());
         }
-        log(room, describe(&page, unlisted, last.to_vec()));
+        log(room, describe(&page, unlisted, last.to_vec()).as_ref());
     }
 }
 
 /// Only equal sites need the entry. Without an author, it stays in this room, and costs a slow link nothing.
-fn log(room: &mut Room, paged: Option<Paged>) {
-    let Some(content) = paged.as_ref().map(Paged::to_content) else { return };
+fn log(room: &mut Room, paged: Option<&Paged>) {
+    let Some(content) = paged.map(Paged::to_content) else { return };
     if room.info.config().has_equal_sites()
         && let Some(author) = on_call::service_author(&room.info, SERVICE_NAME)
     {

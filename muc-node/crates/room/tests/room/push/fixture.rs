@@ -207,7 +207,7 @@ pub fn list_for(room: &mut RoomHarness, from: &str, attributes: &str) -> Listing
     let result = Stanza::parse(xml.as_bytes()).unwrap();
     let alerts = result.content.find("alerts", NS).unwrap();
     let all = alerts.attr("all").unwrap_or_default().split_whitespace().map(String::from).collect();
-    let rows = alerts.children().iter().map(|row| parse_row(&row)).collect();
+    let rows = alerts.children().iter().filter(|child| child.is("alert", NS)).map(|row| parse_row(&row)).collect();
     Listing { xml, all, rows }
 }
 

@@ -218,12 +218,7 @@ fn withdrawal_and_hand_over_ring_once_more() {
     for (kind, paging) in [("acknowledged", 0), ("withdrawn", 1)] {
         team.act(2, |room| mark(room, "bob@s2.lit/r", kind, &id));
         team.wait(12);
-        assert_eq!(
-            ALL.map(|at| team.sites.rooms[at].room.alert_counts().paging),
-            [paging; 3],
-            "{}",
-            team.sites.shown(2)
-        );
+        assert_eq!(ALL.map(|at| team.sites.rooms[at].room.alert_counts().paging), [paging; 3]);
     }
     assert_eq!(team.take_rings(), [(0, 1)]);
     for name in ["bob", "ann"] {
