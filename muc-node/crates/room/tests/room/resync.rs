@@ -110,6 +110,17 @@ fn room_that_is_asked_to_join_does_not_wait_for_the_sake_of_that_peers_own_occup
 }
 
 #[test]
+fn response_to_an_abandoned_join_ends_the_peering_upstream() {
+    let mut harness = federated_room();
+    let response = "<fmuc xmlns='http://isode.com/protocol/fmuc'>\
+                    <resumed xmlns='urn:warren:fmuc:0' protocol='1' session='00000000000000000000000000000001'/>\
+                    <sync xmlns='urn:warren:fmuc:0' n='7'/></fmuc>";
+    let xml = format!("<presence from='tower@rooms.verona.lit' to='{ROOM}'>{response}</presence>");
+    let output = harness.stanza(&xml).sent_to_peers();
+    assert!(matches!(&output[..], [gone] if gone.contains("<gone") && gone.contains("n='7'")), "{output:?}");
+}
+
+#[test]
 fn slow_acknowledgements_do_not_trigger_a_resync() {
     let mut harness = federated_room();
     let subject = join_as_elsinore(&mut harness);

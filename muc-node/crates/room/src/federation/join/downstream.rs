@@ -121,7 +121,13 @@ impl Joins<'_> {
         if !self.room.federation.is_other_sync(peer, fmuc) {
             self.room.federation.outages.on_join_response(peer);
         }
-        let Some(peering) = self.room.federation.peering_mut(peer) else { return };
+        let Some(peering) = self.room.federation.peering_mut(peer) else {
+            // This room has given up its join before it knew that the peer understands `<gone/>`.
+            if self.policy().is_uplink_candidate(peer) {
+                self.sender().send_gone_from(peer, fmuc.sync);
+            }
+            return;
+        };
         match peering.classify_response(fmuc.sync) {
             Response::Accept => {}
             Response::Ignore => return,
