@@ -44,7 +44,7 @@ impl PeopleObservations {
 
         let phones = lock(&self.phones);
         let lost_sites = findings.iter().filter(|finding| finding.reason == Reason::PeerUnreachable);
-        let of_lost_sites = lost_sites.filter_map(|finding| phones.confirmed.get(&finding.subject)).flatten();
+        let of_lost_sites = lost_sites.filter_map(|finding| phones.late.get(&finding.subject)).flatten();
         let unconfirmed: BTreeSet<_> = of_lost_sites.chain(&phones.unconfirmed).map(String::as_str).collect();
         if !unconfirmed.is_empty() {
             let message = format!(

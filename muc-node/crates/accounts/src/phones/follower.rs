@@ -31,11 +31,12 @@ pub struct PhoneNews {
     pub is_current: bool,
 }
 
-/// The people with a shared phone and a company login, by the state of their last check.
+/// The people with a shared phone whose company login has no recent check.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CheckedPhones {
-    /// By the room domain of the site that checks them.
-    pub confirmed: BTreeMap<String, BTreeSet<String>>,
+    /// Those whose last check is older than the refresh interval, by the room domain of its site. That is a fault only if
+    /// the site is unreachable, because a check that changes nothing is not shared.
+    pub late: BTreeMap<String, BTreeSet<String>>,
     /// No site checks them, and they are still paged.
     pub unconfirmed: BTreeSet<String>,
     /// They are no longer paged.
@@ -97,11 +98,15 @@ impl Follower {
             return;
         }
         self.review_due = now.mono + REVIEW_INTERVAL;
+        let refresh_interval = settings.clients.oidc.as_ref().map_or(Duration::MAX, |oidc| oidc.refresh_interval);
         let mut report = CheckedPhones::default();
         for phone in self.checked.values() {
             let (Some(shared), Some(check)) = (phone.subscription(), phone.check()) else { continue };
             let names = if now.wall < check.due.0 {
-                report.confirmed.entry(check.site.clone()).or_default()
+                if now.wall.since(check.at) <= refresh_interval {
+                    continue;
+                }
+                report.late.entry(check.site.clone()).or_default()
             } else if check.is_rejected && check.expires_at() <= now.wall {
                 // The person has evidently left.
                 continue;

@@ -310,7 +310,7 @@ async fn pages_last_for_seven_days_after_the_last_check_and_a_login_anywhere_ren
 
         west.log_in("1", &["sre"]).await;
         assert_eq!(west.pages().await, east.pages().await);
-        let is_confirmed = || west.node.host.checked_phones.lock().unwrap().confirmed.contains_key("rooms.west");
+        let is_confirmed = || *west.node.host.checked_phones.lock().unwrap() == CheckedPhones::default();
         eventually("the confirmation", || is_confirmed().then_some(())).await;
     }
 }
