@@ -17,6 +17,9 @@ pub use self::review::Review;
 const SILENT_ROUNDS: u32 = 6;
 /// The same after a site has announced its stop, or after this room has paused. They still page within a minute.
 const RESTART_ROUNDS: u32 = 17;
+/// This many rounds before a site is silent, the room stops relying on it. The other sites are then connected again when
+/// they open the alert, so it rings once.
+const FAILOVER_ROUNDS: u32 = 3;
 /// The rounds for which a stanza of another site shows that this one is not cut off.
 const CONTACT_ROUNDS: u32 = 2;
 
@@ -145,6 +148,12 @@ impl Watch {
                 site.sound_pulses = 0;
             }
         }
+    }
+
+    /// The sites that the room should stop relying on in this round.
+    pub fn failing(&self) -> impl Iterator<Item = &str> {
+        let is_failing = |site: &Watched| site.patience == FAILOVER_ROUNDS && site.last.phase != Phase::Absent;
+        self.sites.iter().filter(move |(_, site)| is_failing(site)).map(|(domain, _)| &**domain)
     }
 
     /// Returns whether the node was running until now.

@@ -144,23 +144,24 @@ mod system {
         assert_eq!(announced(&company).await.len(), 1);
     }
 
+    /// The other sites are joined through the first one.
     async fn fail_database(mode: Mode) {
         let server = spawn_blocking(|| Server::start(Durability::Memory)).await.unwrap().unwrap();
         let proxy = Proxy::start(server.addr()).unwrap();
         let mut company = prepare("10m").await;
         let url = server.database_url().unwrap();
-        company.fleet.sites[WEST].store =
+        company.fleet.sites[EAST].store =
             url.replace(&format!(":{}", server.addr().port()), &format!(":{}", proxy.port()));
         start(&mut company).await;
 
         proxy.set(mode);
         let failed = Instant::now();
-        expect_alert(&company, &others(WEST), WEST, "does not respond").await;
+        expect_alert(&company, &others(EAST), EAST, "does not respond").await;
         println!("alerted {:?} after the failure", failed.elapsed());
         assert!(failed.elapsed() < REQUIRED);
         sleep(OBSERVATION).await;
         proxy.set(Mode::Pass);
-        beat(company.site(WEST)).await;
+        beat(company.site(EAST)).await;
         expect_end(&company).await;
         sleep(OBSERVATION).await;
         assert_eq!(announced(&company).await.len(), 1);

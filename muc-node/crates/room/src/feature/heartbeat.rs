@@ -169,6 +169,9 @@ fn run_round(room: &mut Room) {
         return;
     }
     state.unconfirmed += 1;
+    for domain in watch.failing().map(str::to_owned).collect::<Vec<_>>() {
+        room.federation().joins().on_missing_pulses(&domain);
+    }
     send_pulse(room);
     // The node runs this query after the commit, so its result confirms the round.
     room.outbox.query_store(Reader::Heartbeats, Query::Page { room: room.info.id(), after: room.log.head(), max: 1 });

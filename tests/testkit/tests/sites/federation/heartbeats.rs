@@ -53,6 +53,16 @@ fn lost_site_or_stalled_store_pages_once_within_twenty_seconds() {
 }
 
 #[test]
+fn other_sites_are_connected_when_they_page_for_a_stalled_store() {
+    for_each_seed(|clusters, [stalled, a, b]| {
+        clusters.stall_store(stalled);
+        clusters.run_until(DETECTION, |clusters| clusters.first_pages(a) + clusters.first_pages(b) > 0);
+        clusters.post(a, &[("DiskFull", Status::Quiet)]);
+        clusters.run_until(2 * SECOND, |clusters| clusters.open(b).iter().any(|name| name == "DiskFull"));
+    });
+}
+
+#[test]
 fn stopped_alertmanager_opens_one_alert_after_the_timeout() {
     for_each_seed(|clusters, [site, other, _]| {
         clusters.without_alertmanager.insert(site);

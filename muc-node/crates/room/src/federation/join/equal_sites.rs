@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use jid::BareJid;
-use warren_federation::{Announcement, Fmuc, JoinRefusal, Policy};
+use warren_federation::{Announcement, Event, Fmuc, JoinRefusal, Loss, Policy};
 use warren_model::{Direction, PeeringState, PeeringStatus};
 
 use super::Joins;
@@ -53,6 +53,14 @@ impl Joins<'_> {
         let relayed = self.room.federation.relayed_rooms(self.policy()).map(|(room, _)| room.clone());
         let tree = relayed.chain(connected).collect();
         self.room.sender().removal().announce_bans(tree);
+    }
+
+    /// Fails over from an equal site whose pulses have stopped. Its links stay up if only its database has failed.
+    pub(crate) fn on_missing_pulses(&mut self, domain: &str) {
+        let joined = self.equal_peers(|it| matches!(it.state(), PeeringState::Syncing | PeeringState::Up));
+        for peer in joined.iter().filter(|peer| peer.domain().as_str() == domain) {
+            self.drive_peering(peer, Event::Lost(Loss::Timeout));
+        }
     }
 
     fn equal_peers(&self, filter: impl Fn(&Peering) -> bool) -> Vec<BareJid> {
