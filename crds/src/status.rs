@@ -226,9 +226,9 @@ pub struct FederatedRoomStatus {
     #[cfg_attr(feature = "kube", x_kube(merge_strategy = ListMerge::Map(vec!["peer".into()])))]
     pub peers: Vec<RoomPeer>,
     /// The number of people whom the room can page, on all of its sites. Present only if a webhook can page.
-    #[schemars(range(min = 0))]
+    #[schemars(range(min = 0, max = 100_000_000))]
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub pageable: Option<i64>,
+    pub pageable: Option<i32>,
     /// The name of the person on call.
     #[schemars(length(max = 1024))]
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -16,7 +16,7 @@ pub(super) fn set_paging(observed: &Observed<'_>, status: &mut FederatedRoomStat
     // A room that has just been loaded does not know the number yet.
     let is_counting = paging.pageable.is_none() && declares(observed, |webhook| webhook.urgent.is_some());
     if !is_counting {
-        status.pageable = paging.pageable.map(i64::from);
+        status.pageable = paging.pageable.and_then(|count| i32::try_from(count).ok());
     }
     let (state, reason, message) = match fault(status.pageable, paging) {
         Some((reason, message)) => (ConditionStatus::False, reason, message),
@@ -35,7 +35,7 @@ fn declares(observed: &Observed<'_>, is_wanted: impl Fn(&Webhook) -> bool) -> bo
     matches!(&object.body, Body::Room { config, .. } if config.clients.webhooks.values().any(is_wanted))
 }
 
-fn fault(pageable: Option<i64>, paging: &PagingStatus) -> Option<(Reason, String)> {
+fn fault(pageable: Option<i32>, paging: &PagingStatus) -> Option<(Reason, String)> {
     if pageable == Some(0) {
         let message = "a critical alert would page nobody; check spec.groups, and ask a member to log in and turn on \
                        notifications";

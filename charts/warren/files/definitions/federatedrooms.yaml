@@ -917,7 +917,8 @@ spec:
                 description: >-
                   The number of people whom the room can page, on all of its sites. Present only
                   if a webhook can page.
-                format: int64
+                format: int32
+                maximum: 100000000.0
                 minimum: 0.0
                 nullable: true
                 type: integer
@@ -1657,7 +1658,8 @@ spec:
                 nullable: true
                 type: string
               pageable:
-                format: int64
+                format: int32
+                maximum: 100000000.0
                 minimum: 0.0
                 nullable: true
                 type: integer
