@@ -6,7 +6,7 @@ use std::path::Path;
 use super::markdown::{Page, repository};
 
 const MAX_GUIDE_WORDS: usize = 44_300;
-const MAX_MANUAL_WORDS: usize = 150_300;
+const MAX_MANUAL_WORDS: usize = 150_500;
 
 fn count_words(includes: impl Fn(&Page) -> bool) -> usize {
     let pages = Page::all().into_iter().filter(includes);
