@@ -40,8 +40,7 @@ pub async fn cut_link(story: &mut Story) -> Result<()> {
     cut(story, "east", "west").await?;
     sleep(CUT_TIME).await;
     let problems = cluster::problems(&story.site("west")?.cluster).await?;
-    println!("during the cut, west reports {problems:?}");
-    ensure!(problems.iter().any(|reason| reason != "NoHeartbeat"), "west has not noticed the cut");
+    ensure!(problems.iter().any(|reason| reason == "PeerUnreachable"), "west has not noticed the cut: {problems:?}");
     restore_links(story).await?;
     ensure_no_false_alert(story).await
 }
