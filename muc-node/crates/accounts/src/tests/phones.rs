@@ -409,7 +409,7 @@ async fn group_that_nobody_has_is_reported_with_those_in_other_letter_case() {
     assert!(node.host.unknown_groups.lock().unwrap().is_empty());
     node.add("ann", &["dev", "sre"]).await;
     let unknown = node.host.unknown_groups.lock().unwrap().clone();
-    assert_eq!(Vec::from_iter(unknown.keys()), ["SRE", "ser"]);
+    assert_eq!(unknown.keys().collect::<Vec<_>>(), ["SRE", "ser"]);
     assert!(unknown["SRE"].similar == ["sre"] && unknown["ser"].similar.is_empty());
 
     site.configure(|settings| settings.rooms = ["dev", "sre"].map(room).into_iter().collect());

@@ -149,7 +149,7 @@ fn take_effect(node: &mut Node, object: &Object, now: Now) {
             }
         }
         Body::Room { jid, config, .. } if config.joins_always() || config.can_page() => {
-            node.host.wake(jid.clone(), now)
+            node.host.wake(jid.clone(), now);
         }
         Body::Room { jid, .. } if is_offered(jid, &node.config.registry, &node.config.site) => {
             node.host.wake(jid.clone(), now);

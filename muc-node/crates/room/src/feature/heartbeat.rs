@@ -198,6 +198,7 @@ fn save(room: &mut Room) {
 
 fn log_ends(room: &mut Room) {
     if Review::has_alerts(room.features.alerts.set()) && !room.features.heartbeats.is_stalled() {
+        #[expect(clippy::redundant_closure_for_method_calls, reason = "the method is not generic over the lifetime")]
         log(room, |review, watch| review.ends(watch));
     }
 }

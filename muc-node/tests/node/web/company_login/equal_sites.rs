@@ -133,9 +133,13 @@ impl Team {
 
     /// Like [`Self::page`], while the site reaches no other.
     async fn page_alone(&mut self, site: usize) -> Vec<&'static str> {
-        others(site).into_iter().for_each(|other| self.company.fleet.cut(site, other));
+        for other in others(site) {
+            self.company.fleet.cut(site, other);
+        }
         let people = self.page(site).await;
-        others(site).into_iter().for_each(|other| self.company.fleet.heal(site, other));
+        for other in others(site) {
+            self.company.fleet.heal(site, other);
+        }
         people
     }
 

@@ -55,7 +55,7 @@ pub(in crate::feature) fn name_of(view: RoomView<'_>, user: &BareJid) -> String 
     let present = view.occupants.of_account(user).next().map(|occupant| &*occupant.nick);
     let listed = view.affiliations.get(user).and_then(|row| row.nick.as_deref().or(row.last_nick.as_deref()));
     let display_name = if let Lookup::Found(name) = view.info.site().people.person(user) { Some(name) } else { None };
-    let names = [present, listed, display_name, user.node().map(|name| name.as_str())];
+    let names = [present, listed, display_name, user.node().map(jid::NodeRef::as_str)];
     let as_nick = |name: &str| Some(ResourcePart::new(&clean_name(name)).ok()?.as_str().to_owned());
     names.into_iter().flatten().find_map(as_nick).unwrap_or_else(|| "Somebody".to_owned())
 }

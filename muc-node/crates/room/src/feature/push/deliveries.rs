@@ -224,7 +224,7 @@ pub(in crate::feature) fn erased_rows(rows: &RoomRows, user: &BareJid) -> Vec<Ro
     let mut ledger = Ledger::restore(&rows.records);
     let listed = rows.affiliations.iter().filter(|row| row.jid == *user);
     let nicks = listed.flat_map(|row| [row.nick.as_deref(), row.last_nick.as_deref()]);
-    for nick in nicks.chain([user.node().map(|name| name.as_str())]).flatten() {
+    for nick in nicks.chain([user.node().map(jid::NodeRef::as_str)]).flatten() {
         ledger.erase(nick);
     }
     ledger.take_changes()
