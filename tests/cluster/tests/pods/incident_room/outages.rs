@@ -20,6 +20,8 @@ const MAX_HEARTBEAT_SILENCE: Duration = Duration::from_mins(3);
 const CUT_TIME: Duration = Duration::from_secs(45);
 /// Allows for a busy machine. A benchmark checks the time.
 const DETECTION_TIMEOUT: Duration = Duration::from_mins(2);
+/// The other two sites must not wait for the failed one. This allows for a busy machine.
+const MAX_ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_secs(15);
 /// An alert that a fault has caused reaches every site within this time.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 
@@ -145,7 +147,10 @@ impl Outage {
         ensure!(ring.page.count() == 1 && ring.page.title.contains(self.site), "{:?}", ring.page);
         self.expect_state(story, "paging").await?;
         press(story, ring.button()?).await?;
+        let pressed = Instant::now();
         self.expect_state(story, "acknowledged").await?;
+        let delay = pressed.elapsed();
+        ensure!(delay < MAX_ACKNOWLEDGEMENT_DELAY, "a site has paged for {delay:.0?} after the button");
         Ok(ring)
     }
 
