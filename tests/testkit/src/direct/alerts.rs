@@ -43,18 +43,23 @@ impl ListedAlert {
     }
 }
 
+/// A list also names the person on call.
+fn rows(list: &Element) -> impl Iterator<Item = &Element> {
+    list.children().filter(|child| child.name() == "alert")
+}
+
 impl DirectClient {
     /// Reads the whole list. The client need not be in the room.
     pub async fn open_alerts(&mut self, room: &str) -> Result<Vec<ListedAlert>> {
         let mut alerts = Vec::new();
         loop {
             let list = self.request_alerts(room, alerts.len()).await?;
-            alerts.extend(list.children().map(ListedAlert::parse));
+            alerts.extend(rows(&list).map(ListedAlert::parse));
             let counts = OPEN_STATES.iter().map(|state| list.attr(*state).unwrap_or_default().parse::<usize>());
             if alerts.len() >= counts.sum::<Result<usize, _>>()? {
                 return Ok(alerts);
             }
-            ensure!(list.children().next().is_some(), "{room} lists fewer alerts than it counts");
+            ensure!(rows(&list).next().is_some(), "{room} lists fewer alerts than it counts");
         }
     }
 

@@ -245,7 +245,7 @@ impl Fleet {
         let result = responses.iter().filter(|it| it.head.type_ == IqType::Result);
         let alerts = result.into_iter().find_map(|it| it.content.find("alerts", NS))?;
         let children = alerts.children();
-        let rows = children.iter().map(|row| Row {
+        let rows = children.iter().filter(|child| child.is("alert", NS)).map(|row| Row {
             id: row.attr("id").unwrap().into(),
             label: row.attr("urgent").is_none().then(|| row.attr("name").unwrap().into()),
             state: match &*row.attr("state").unwrap() {
