@@ -45,7 +45,7 @@ fn room_with_on_call(name: &str) -> RoomHarness {
 fn alert_pages_the_person_on_call_and_the_room_after_five_minutes() {
     let mut room = room_with_on_call("lisa");
     assert_eq!(pages(&fire(&mut room, "db1")), "@lisa");
-    assert_eq!(pages(&room.advance(5 * MINUTE - SECOND)), "@lisa");
+    assert_eq!(pages(&room.advance(299 * SECOND)), "@lisa");
     assert_eq!(pages(&room.advance(2 * SECOND)), "!alice bob mia; @lisa");
 
     let mut room = room_with_on_call("olga");
