@@ -66,8 +66,15 @@ impl Sender {
         );
         let mut delay = FIRST_RETRY_DELAY;
         loop {
+            let is_reused = self.stream.is_some();
             let response = timeout(LONG_TIMEOUT, self.exchange(&head, body)).await;
-            let (status, text) = response.context("the webhook does not respond")??;
+            let response = response.context("the webhook does not respond")?;
+            // The node ends a persistent connection after a minute.
+            if response.is_err() && is_reused {
+                self.stream = None;
+                continue;
+            }
+            let (status, text) = response?;
             if status == 200 {
                 return Ok(());
             }
