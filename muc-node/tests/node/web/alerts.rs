@@ -51,6 +51,16 @@ async fn expect_none_open(client: &mut DirectClient) {
     expect_open(client, &[]).await;
 }
 
+/// The next message with a text. Nobody on these sites has a device, and this skips the room's notice about that.
+async fn next_post(client: &mut DirectClient) -> String {
+    loop {
+        let message = client.skip_to("<body>").await;
+        if !message.contains("type='nobody-to-page'") {
+            return message;
+        }
+    }
+}
+
 /// Posts each body to a new site, and returns the messages that an occupant gets.
 async fn messages<const N: usize>(webhook: &str, bodies: [Value; N]) -> [String; N] {
     let site = WebSite::on_loopback("").await;
@@ -59,7 +69,7 @@ async fn messages<const N: usize>(webhook: &str, bodies: [Value; N]) -> [String;
     for body in bodies {
         let response = http(site.addr, &format!("POST /hooks/ops/{webhook}/{TOKEN}"), &[], &body.to_string()).await;
         assert_eq!(response.status, 200, "{response:?}");
-        messages.push(ann.skip_to("<body>").await);
+        messages.push(next_post(&mut ann).await);
     }
     messages.try_into().unwrap()
 }
@@ -98,7 +108,7 @@ async fn only_the_names_of_an_urgent_alert_itself_narrow_its_page() {
     let warning = alert("firing", "warning", "@Ann slow");
     for (summary, is_narrowed) in [("db1 is down", false), ("@Ann db2 is down", true)] {
         post(&site, &json!({"alerts": [warning, alert("firing", "critical", summary)]})).await;
-        let page = ann.skip_to("<body>").await;
+        let page = next_post(&mut ann).await;
         assert!(page.contains(URGENT) && page.contains("<to name='") == is_narrowed, "{page}");
     }
 }
@@ -117,14 +127,14 @@ async fn repeat_shows_nothing_and_another_start_pages_again() {
     let mut ann = site.occupant().await;
     let mut alerts = [named("firing", "critical", "Down"), named("firing", "warning", "Slow")];
     post(&site, &group("a", &alerts)).await;
-    assert!(ann.skip_to("<body>").await.contains(URGENT));
+    assert!(next_post(&mut ann).await.contains(URGENT));
     post(&site, &group("a", &alerts)).await;
     assert_eq!(try_post(&site, "the end").await.status, 200);
-    assert!(ann.skip_to("<body>").await.contains("the end"));
+    assert!(next_post(&mut ann).await.contains("the end"));
 
     alerts[0]["startsAt"] = "2026-01-02T00:00:00Z".into();
     post(&site, &group("a", &alerts)).await;
-    assert!(ann.skip_to("<body>").await.contains(URGENT));
+    assert!(next_post(&mut ann).await.contains(URGENT));
     expect_open(&mut ann, &[("Down", "paging"), ("Slow", "quiet")]).await;
 }
 
@@ -181,7 +191,7 @@ async fn two_replicas_give_one_message_whose_acknowledgement_counts_for_both() {
     post(&site, &body).await;
     assert_eq!(try_post(&site, "the end").await.status, 200);
     let page = ann.expect("a page", |stanza| body_of(stanza).is_some()).await.unwrap();
-    assert!(ann.skip_to("<body>").await.contains("the end"));
+    assert!(next_post(&mut ann).await.contains("the end"));
 
     let id = page.get_child("stanza-id", "urn:xmpp:sid:0").unwrap().attr("id").unwrap();
     let reaction = format!("<reactions xmlns='urn:xmpp:reactions:0' id='{id}'><reaction>✅</reaction></reactions>");
@@ -197,12 +207,12 @@ async fn truncated_group_pages_and_ends_nothing_until_it_is_whole() {
     let mut ann = site.occupant().await;
     let [slow, late] = ["Slow", "Late"].map(|name| named("firing", "warning", name));
     post(&site, &group("a", &[slow.clone(), late])).await;
-    ann.skip_to("<body>").await;
+    next_post(&mut ann).await;
     let mut body = group("a", &[slow]);
     body["commonLabels"] = json!({"severity": "warning"});
     body["truncatedAlerts"] = 2.into();
     post(&site, &body).await;
-    let page = ann.skip_to("<body>").await;
+    let page = next_post(&mut ann).await;
     assert!(page.contains(URGENT) && page.contains("left out 2 alerts"), "{page}");
     post(&site, &body).await;
     ann.check_alerts(ROOM, &[("Alert", "paging"), ("Slow", "quiet"), ("Late", "quiet")]).await.unwrap();
@@ -253,7 +263,7 @@ async fn severities_that_are_written_as_a_list_or_a_matcher_page() {
         for (severity, pages) in [("warning", false), ("critical", true)] {
             let body = json!({"alerts": [alert("firing", severity, severity)]}).to_string();
             assert_eq!(http(site.addr, &format!("POST {path}"), &[], &body).await.status, 200);
-            assert_eq!(ann.skip_to("<body>").await.contains(URGENT), pages, "{path}");
+            assert_eq!(next_post(&mut ann).await.contains(URGENT), pages, "{path}");
         }
     }
     site.assert_fails(&format!("webhook create {ROOM} bad --urgent-severities priority=P1"), "is not a severity").await;
