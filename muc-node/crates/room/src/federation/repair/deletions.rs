@@ -36,13 +36,18 @@ impl Repair<'_> {
         self.archive_cutoff().unwrap_or_default().max(after(trimmed.max(self.archive_index().omitted_through)))
     }
 
-    /// An administrator who trusts a source for a recovery also asks for the messages of a destroyed room. The copy of a
-    /// user's room is also deleted when its last member leaves, so only its source knows where the room begins.
+    /// An administrator who trusts a source for a recovery also asks for the messages of a destroyed room.
     fn created_at(&self, source: &BareJid, pull: &Pull) -> UnixMs {
-        let is_requested = pull.is_called() && self.is_trusted_source(source);
         let shares = self.room.info.shares();
-        let is_decided_by_source = shares.is_invited_copy() && shares.source() == Some(source);
-        if is_requested || is_decided_by_source { UnixMs(0) } else { self.room.federation.lineage.first_own_stamp() }
+        let lineage = &self.room.federation.lineage;
+        if pull.is_called() && self.is_trusted_source(source) {
+            UnixMs(0)
+        } else if shares.is_invited_copy() && shares.source() == Some(source) {
+            // Such a copy is also deleted when its last member leaves. A margin for clocks would cost it new messages.
+            lineage.destroyed_at.unwrap_or_default()
+        } else {
+            lineage.first_own_stamp()
+        }
     }
 
     /// The time of the oldest message that the room would take from `source`.
