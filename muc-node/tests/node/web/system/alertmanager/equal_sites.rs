@@ -1,11 +1,10 @@
-//! What three equal sites list, and what a phone gets from each. Most tests wait a minute for a reminder.
+//! What three equal sites list, and what their shared phone gets. Most tests wait a minute for a reminder.
 
 use std::time::Duration;
 
 use serde_json::Value;
 use tokio::time::sleep;
 use warren_testkit::real::alertmanager::{Alertmanager, firing, resolved};
-use warren_testkit::real::ntfy::Page;
 
 use super::on_call::{NO_ALERTS, OnCall};
 use crate::common::eventually;
@@ -39,22 +38,20 @@ async fn storm(on_call: &mut OnCall, servers: &[Alertmanager], groups: usize) ->
     }
     report(servers, &alerts).await;
     on_call.expect_lists(&expected).await;
-    for site in ALL {
-        let mut pages = Vec::new();
-        let mut covered = 0;
-        while covered < groups {
-            let page = on_call.next_page(site).await;
-            assert!(page.text.contains("critical"), "{page:?}");
-            covered += page.count();
-            pages.push(page);
-            assert!(pages.len() <= MAX_PAGES_IN_A_STORM, "{pages:#?}");
-        }
+    let mut pages = Vec::new();
+    let mut covered = 0;
+    while covered < groups {
+        let page = on_call.next_page().await;
+        assert!(page.title.contains("critical"), "{page:?}");
+        covered += page.count();
+        pages.push(page);
+        assert!(pages.len() <= MAX_PAGES_IN_A_STORM, "{pages:#?}");
     }
     alerts
 }
 
 #[tokio::test]
-async fn short_storm_is_listed_and_pages_on_every_site() {
+async fn short_storm_is_listed_on_every_site_and_pages() {
     let mut on_call = OnCall::start().await;
     let servers = [on_call.start_alertmanager(WEST, "2s").await];
     let alerts = storm(&mut on_call, &servers, 100).await;
@@ -72,7 +69,7 @@ async fn storm_from_a_pair_ends_after_the_loss_of_a_replica() {
     drop(lost);
     survivor.report(&alerts.iter().map(resolved).collect::<Vec<_>>()).await.unwrap();
     on_call.expect_lists(NO_ALERTS).await;
-    on_call.clear_phones().await;
+    on_call.clear_phone().await;
     on_call.expect_no_reminders(&survivor).await;
     on_call.expect_clean_status().await;
 }
@@ -121,7 +118,7 @@ async fn flapping_alert_pages_each_time_and_ends_whatever_its_start() {
     on_call.expect_lists(&[("Flapping", "paging")]).await;
     report(&servers, &[resolved(&second)]).await;
     on_call.expect_lists(NO_ALERTS).await;
-    on_call.clear_phones().await;
+    on_call.clear_phone().await;
     on_call.expect_no_reminders(&servers[0]).await;
 }
 
@@ -146,8 +143,8 @@ async fn silenced_alert_ends_with_the_next_notification_of_its_group_or_is_close
     // Alertmanager now has nothing to say about the group, so only a person can end the pages.
     alertmanager.silence("instance", "db2").await.unwrap();
     alertmanager.report(&[resolved(&other[0])]).await.unwrap();
-    let reminders = on_call.expect_page("db2").await;
-    assert!(reminders.iter().all(Page::is_reminder), "{reminders:?}");
+    let reminder = on_call.expect_page("db2").await;
+    assert!(reminder.is_reminder(), "{reminder:?}");
     on_call.mark(NORTH, "closed", "DiskFull").await;
     on_call.expect_lists(NO_ALERTS).await;
 }
@@ -170,11 +167,11 @@ async fn rebuilt_site_recovers_its_alerts_and_its_resolutions_end_them_everywher
     let expected = [("Stays", "acknowledged"), ("EndsAfterwards", "paging"), ("EndsInTheOutage", "paging")];
     on_call.expect_list(NORTH, &expected).await;
 
-    on_call.rebuild(EAST).await;
+    on_call.company.rebuild(EAST).await;
     on_call.expect_lists(&expected[..2]).await;
     report(&servers, &[resolved(&late)]).await;
     on_call.expect_lists(&expected[..1]).await;
-    on_call.clear_phones().await;
+    on_call.clear_phone().await;
     on_call.expect_no_reminders(&servers[0]).await;
     on_call.expect_clean_status().await;
 }

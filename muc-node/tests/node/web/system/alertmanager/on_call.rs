@@ -1,4 +1,4 @@
-//! Three equal sites and a real ntfy. Bob is on call with a topic of each site, and Alice acknowledges and closes.
+//! Three equal sites and a real ntfy. Bob has one phone for all of them, and Alice acknowledges and closes.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use warren_testkit::real::ntfy::{Ntfy, Page, Subscriber};
 use warren_testkit::site::SERVICE_FILE;
 
 use crate::common::{LONG_TIMEOUT, retry};
-use crate::equal_sites::company::{ALL, Company, ROOM, ROOM_FILE, expect_clean_status};
+use crate::equal_sites::company::{ALL, Company, EAST, ROOM, ROOM_FILE, expect_clean_status};
 
 pub const NO_ALERTS: &[(&str, &str)] = &[];
 const TOKEN: &str = "the-token-of-the-webhook";
@@ -22,9 +22,8 @@ const TRANSIT_TIME: Duration = Duration::from_secs(2);
 
 pub struct OnCall {
     pub company: Company,
-    /// In the order of the sites.
-    phones: Vec<Subscriber>,
-    ntfy: Ntfy,
+    phone: Subscriber,
+    _ntfy: Ntfy,
 }
 
 impl OnCall {
@@ -43,22 +42,9 @@ impl OnCall {
             company.start(index).await;
         }
         company.talk(&ALL).await;
-        let mut on_call = Self { company, phones: Vec::new(), ntfy };
-        for site in ALL {
-            on_call.phones.push(on_call.subscribe(site).await);
-        }
-        on_call
-    }
-
-    async fn subscribe(&self, site: usize) -> Subscriber {
-        let topic = self.company.site(site).create_ntfy_topic("bob").await.unwrap();
-        self.ntfy.subscribe(&topic).await.unwrap()
-    }
-
-    /// Starts a lost site with an empty store, where Bob needs a new topic.
-    pub async fn rebuild(&mut self, site: usize) {
-        self.company.rebuild(site).await;
-        self.phones[site] = self.subscribe(site).await;
+        let topic = company.site(EAST).create_ntfy_topic("bob").await.unwrap();
+        let phone = ntfy.subscribe(&topic).await.unwrap();
+        Self { company, phone, _ntfy: ntfy }
     }
 
     /// Lets an Alertmanager group alerts by their name, and post them to each of these sites.
@@ -97,38 +83,31 @@ impl OnCall {
         }
     }
 
-    pub async fn next_page(&mut self, site: usize) -> Page {
-        let page = timeout(LONG_TIMEOUT, self.phones[site].next_page()).await;
-        page.unwrap_or_else(|_| panic!("{} does not page", self.company.site(site).name())).unwrap()
+    pub async fn next_page(&mut self) -> Page {
+        timeout(LONG_TIMEOUT, self.phone.next_page()).await.expect("a page").unwrap()
     }
 
-    /// Asserts that the next page from each site is for this alert alone, and returns those pages.
-    pub async fn expect_page(&mut self, name: &str) -> Vec<Page> {
-        let mut pages = Vec::new();
-        for site in ALL {
-            let page = self.next_page(site).await;
-            assert!(page.text.contains(name) && page.count() == 1, "expected {name} on site {site}, but got {page:?}");
-            pages.push(page);
-        }
-        pages
+    /// Asserts that the next page is for this alert alone, and returns it.
+    pub async fn expect_page(&mut self, name: &str) -> Page {
+        let page = self.next_page().await;
+        let is_named = page.title.contains(name) || page.text.contains(name);
+        assert!(is_named && page.count() == 1, "expected {name}, but got {page:?}");
+        page
     }
 
     /// Discards the pages that the sites have sent so far.
-    pub async fn clear_phones(&mut self) {
-        let clear = async |phone: &mut Subscriber| {
-            while let Ok(page) = timeout(TRANSIT_TIME, phone.next_page()).await {
-                page.unwrap();
-            }
-        };
-        join_all(self.phones.iter_mut().map(clear)).await;
+    pub async fn clear_phone(&mut self) {
+        while let Ok(page) = timeout(TRANSIT_TIME, self.phone.next_page()).await {
+            page.unwrap();
+        }
     }
 
     /// Asserts that no earlier alert pages any more. Its reminder would come before that of a new alert, or with it.
     pub async fn expect_no_reminders(&mut self, alertmanager: &Alertmanager) {
         alertmanager.report(&[firing("Canary", "critical")]).await.unwrap();
         for is_reminder in [false, true] {
-            let pages = self.expect_page("Canary").await;
-            assert!(pages.iter().all(|page| page.is_reminder() == is_reminder), "{pages:?}");
+            let page = self.expect_page("Canary").await;
+            assert_eq!(page.is_reminder(), is_reminder, "{page:?}");
         }
     }
 
