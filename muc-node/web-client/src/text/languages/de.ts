@@ -32,6 +32,7 @@ export default {
   roomPassword: "Raumpasswort",
   unread: (count) => `${count} ungelesen`,
   mentions: (count) => (count === 1 ? "1 Erwähnung" : `${count} Erwähnungen`),
+  draft: "Entwurf",
   unsent: "Ungesendet",
 
   createRoom: "Raum erstellen",
@@ -297,6 +298,8 @@ export default {
 
   writeTo: (name) => `Nachricht an ${name}`,
   send: "Senden",
+  formatting: "Formatierung",
+  formats: { bold: "Fett", italic: "Kursiv", strike: "Durchgestrichen", code: "Code", quote: "Zitat", list: "Liste" },
   insertEmoji: "Emoji einfügen",
   findEmoji: "Emoji suchen (auf Englisch)",
   suggestions: "Vorschläge",
@@ -323,6 +326,8 @@ export default {
   sizeLimit: (limit) => `Jeweils bis zu ${limit}`,
   addCaption: "Text hinzufügen",
   removeFile: (name) => `${name} entfernen`,
+  filesLost: (names) =>
+    `Nicht mehr angehängt, weil die Seite neu geladen wurde: ${names}. Hängen Sie erneut an, was Sie senden möchten.`,
   fileEmpty: (name) => `„${name}“ ist leer oder ein Ordner und lässt sich nicht senden.`,
   fileTooLarge: (name, limit) => `„${name}“ ist zu groß. Dieser Standort erlaubt Dateien bis ${limit}.`,
   tooManyFiles: (limit) => `Sie können höchstens ${limit} Dateien auf einmal anhängen.`,
@@ -356,6 +361,8 @@ export default {
   awaitingSites: "Wartet auf die Bestätigung anderer Standorte",
   statusOffline: "Sie sind nicht verbunden. Der Stand kann veraltet sein.",
   linkTo: (site) => `Verbindung zu ${site}`,
+  linkDown: (sites) => `Keine Verbindung zu ${sites}`,
+  linkDownHint: "Was dort geschrieben wird, erscheint, sobald die Verbindung wieder besteht.",
   linkSlow: "Langsam",
   linkFast: "Schnell",
   atLeast: (amount) => `mindestens ${amount}`,
@@ -450,9 +457,11 @@ export default {
   everywhere: "Überall",
   author: "Geschrieben von",
   anyone: "Beliebig",
+  chooseDays: "Tage wählen",
   fromDate: "Von",
   untilDate: "Bis",
-  searchHint: "Findet Nachrichten, die alle Suchwörter enthalten. Großschreibung und Akzente spielen keine Rolle.",
+  searchHint:
+    "Findet Nachrichten, die alle Suchwörter enthalten, oder alle Nachrichten einer Person oder eines Tages. Großschreibung und Akzente spielen keine Rolle.",
   searchOffline: "Für die Suche ist eine Verbindung nötig.",
   searching: "Suche läuft…",
   results: (count, more) => (more ? `Die neuesten ${count} Treffer` : `${count} Treffer`),
@@ -565,6 +574,7 @@ export default {
     "Alt ↑ ↓": "Vorheriger oder nächster Raum",
     "↑": "Ihre letzte Nachricht bearbeiten",
     "Shift Enter": "Neue Zeile",
+    "Ctrl B I E": "Markierten Text fett, kursiv oder als Code setzen",
   },
   slashCommands: {
     "/me": "Sagen, was Sie gerade tun",

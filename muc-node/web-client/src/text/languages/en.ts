@@ -31,6 +31,7 @@ const texts = {
   roomPassword: "Room password",
   unread: (count: string) => `${count} unread`,
   mentions: (count: number) => (count === 1 ? "1 mention" : `${count} mentions`),
+  draft: "Draft",
   unsent: "Unsent",
 
   createRoom: "Create a room",
@@ -278,6 +279,8 @@ const texts = {
 
   writeTo: (name: string) => `Message ${name}`,
   send: "Send",
+  formatting: "Formatting",
+  formats: { bold: "Bold", italic: "Italic", strike: "Strikethrough", code: "Code", quote: "Quotation", list: "List" },
   insertEmoji: "Insert an emoji",
   findEmoji: "Find an emoji",
   suggestions: "Suggestions",
@@ -304,6 +307,8 @@ const texts = {
   sizeLimit: (limit: string) => `Up to ${limit} each`,
   addCaption: "Add a caption",
   removeFile: (name: string) => `Remove ${name}`,
+  filesLost: (names: string) =>
+    `No longer attached, because the page was reloaded: ${names}. Attach again what you want to send.`,
   fileEmpty: (name: string) => `“${name}” is empty or a folder, so it cannot be sent.`,
   fileTooLarge: (name: string, limit: string) => `“${name}” is too large. This site accepts files of up to ${limit}.`,
   tooManyFiles: (limit: number) => `You can attach at most ${limit} files at a time.`,
@@ -337,6 +342,8 @@ const texts = {
   awaitingSites: "Waiting for other sites to confirm",
   statusOffline: "You are not connected, so this may be out of date.",
   linkTo: (site: string) => `Link to ${site}`,
+  linkDown: (sites: string) => `No connection to ${sites}`,
+  linkDownHint: "What is written there appears when the link returns.",
   linkSlow: "Slow",
   linkFast: "Fast",
   atLeast: (amount: string) => `at least ${amount}`,
@@ -430,9 +437,11 @@ const texts = {
   everywhere: "Everywhere",
   author: "Written by",
   anyone: "Anyone",
+  chooseDays: "Choose days",
   fromDate: "From",
   untilDate: "Until",
-  searchHint: "Finds the messages that contain all of your words. Case and accents do not matter.",
+  searchHint:
+    "Finds the messages that contain all of your words, or all messages of an author or a day. Case and accents do not matter.",
   searchOffline: "Searching needs a connection.",
   searching: "Searching…",
   results: (count: number, more: boolean): string =>
@@ -536,6 +545,7 @@ const texts = {
     "Alt ↑ ↓": "Previous or next room",
     "↑": "Edit your last message",
     "Shift Enter": "New line",
+    "Ctrl B I E": "Bold, italic or code, for the selected text",
   },
   slashCommands: {
     "/me": "Say what you are doing",

@@ -32,6 +32,7 @@ export default {
   roomPassword: "Contraseña de la sala",
   unread: (count) => `${count} sin leer`,
   mentions: (count) => (count === 1 ? "1 mención" : `${count} menciones`),
+  draft: "Borrador",
   unsent: "Sin enviar",
 
   createRoom: "Crear una sala",
@@ -293,6 +294,8 @@ export default {
 
   writeTo: (name) => `Mensaje para ${name}`,
   send: "Enviar",
+  formatting: "Formato",
+  formats: { bold: "Negrita", italic: "Cursiva", strike: "Tachado", code: "Código", quote: "Cita", list: "Lista" },
   insertEmoji: "Insertar un emoji",
   findEmoji: "Buscar un emoji (en inglés)",
   suggestions: "Sugerencias",
@@ -315,6 +318,8 @@ export default {
   sizeLimit: (limit) => `Hasta ${limit} cada uno`,
   addCaption: "Añade un texto",
   removeFile: (name) => `Quitar ${name}`,
+  filesLost: (names) =>
+    `Archivos que se quitaron al recargar la página: ${names}. Vuelve a adjuntar lo que quieras enviar.`,
   fileEmpty: (name) => `No se puede enviar «${name}»: está vacío o es una carpeta.`,
   fileTooLarge: (name, limit) => `«${name}» es demasiado grande. Esta sede admite archivos de hasta ${limit}.`,
   tooManyFiles: (limit) => `Puedes adjuntar como máximo ${limit} archivos a la vez.`,
@@ -348,6 +353,8 @@ export default {
   awaitingSites: "Esperando la confirmación de otras sedes",
   statusOffline: "No tienes conexión, así que esto puede estar desactualizado.",
   linkTo: (site) => `Enlace con ${site}`,
+  linkDown: (sites) => `Sin conexión con ${sites}`,
+  linkDownHint: "Lo que se escriba allí aparecerá cuando vuelva el enlace.",
   linkSlow: "Lento",
   linkFast: "Rápido",
   atLeast: (amount) => `al menos ${amount}`,
@@ -443,9 +450,11 @@ export default {
   everywhere: "Todas partes",
   author: "Escrito por",
   anyone: "Cualquiera",
+  chooseDays: "Elegir días",
   fromDate: "Desde",
   untilDate: "Hasta",
-  searchHint: "Encuentra los mensajes que contienen todas tus palabras. No importan las mayúsculas ni los acentos.",
+  searchHint:
+    "Encuentra los mensajes que contienen todas tus palabras, o todos los de una persona o un día. No importan las mayúsculas ni los acentos.",
   searchOffline: "La búsqueda requiere conexión.",
   searching: "Buscando…",
   results: (count, more) =>
@@ -557,6 +566,7 @@ export default {
     "Alt ↑ ↓": "Sala anterior o siguiente",
     "↑": "Editar tu último mensaje",
     "Shift Enter": "Nueva línea",
+    "Ctrl B I E": "Negrita, cursiva o código para el texto seleccionado",
   },
   slashCommands: {
     "/me": "Decir lo que estás haciendo",

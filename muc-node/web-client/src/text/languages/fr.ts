@@ -32,6 +32,7 @@ export default {
   roomPassword: "Mot de passe du salon",
   unread: (count) => `${count} à lire`,
   mentions: (count) => (count === 1 ? "1 mention" : `${count} mentions`),
+  draft: "Brouillon",
   unsent: "Non envoyé",
 
   createRoom: "Créer un salon",
@@ -294,6 +295,8 @@ export default {
 
   writeTo: (name) => `Écrire à ${name}`,
   send: "Envoyer",
+  formatting: "Mise en forme",
+  formats: { bold: "Gras", italic: "Italique", strike: "Barré", code: "Code", quote: "Citation", list: "Liste" },
   insertEmoji: "Insérer un émoji",
   findEmoji: "Chercher un émoji (en anglais)",
   suggestions: "Suggestions",
@@ -320,6 +323,8 @@ export default {
   sizeLimit: (limit) => `Jusqu’à ${limit} chacun`,
   addCaption: "Ajouter une légende",
   removeFile: (name) => `Retirer ${name}`,
+  filesLost: (names) =>
+    `Fichiers retirés par le rechargement de la page : ${names}. Joignez de nouveau ce que vous voulez envoyer.`,
   fileEmpty: (name) => `Impossible d’envoyer « ${name} » : c’est un fichier vide ou un dossier.`,
   fileTooLarge: (name, limit) => `« ${name} » est trop volumineux. Ce site accepte les fichiers jusqu’à ${limit}.`,
   tooManyFiles: (limit) => `Vous pouvez joindre au plus ${limit} fichiers à la fois.`,
@@ -353,6 +358,8 @@ export default {
   awaitingSites: "En attente de la confirmation d’autres sites",
   statusOffline: "Sans connexion, cet état peut être périmé.",
   linkTo: (site) => `Liaison avec ${site}`,
+  linkDown: (sites) => `Pas de connexion avec ${sites}`,
+  linkDownHint: "Ce qui y est écrit apparaîtra au retour de la liaison.",
   linkSlow: "Lente",
   linkFast: "Rapide",
   atLeast: (amount) => `au moins ${amount}`,
@@ -448,9 +455,11 @@ export default {
   everywhere: "Partout",
   author: "Écrit par",
   anyone: "N’importe qui",
+  chooseDays: "Choisir des jours",
   fromDate: "Du",
   untilDate: "Au",
-  searchHint: "Trouve les messages qui contiennent tous vos mots, sans tenir compte de la casse ni des accents.",
+  searchHint:
+    "Trouve les messages qui contiennent tous vos mots, ou tous ceux d’une personne ou d’un jour, sans tenir compte de la casse ni des accents.",
   searchOffline: "La recherche nécessite une connexion.",
   searching: "Recherche…",
   results: (count, more) =>
@@ -563,6 +572,7 @@ export default {
     "Alt ↑ ↓": "Salon précédent ou suivant",
     "↑": "Modifier votre dernier message",
     "Shift Enter": "Nouvelle ligne",
+    "Ctrl B I E": "Gras, italique ou code, pour le texte sélectionné",
   },
   slashCommands: {
     "/me": "Dire ce que vous faites",
