@@ -25,6 +25,7 @@ export default {
   filterRooms: "Nach Namen filtern oder Raumadresse eingeben",
   noRooms: "Keine Räume gefunden.",
   showMore: "Mehr anzeigen",
+  showLess: "Weniger anzeigen",
   join: "Beitreten",
   open: "Öffnen",
   notJoined: "Sie sind diesem Raum nicht beigetreten.",
@@ -195,6 +196,7 @@ export default {
   urgentCount: (count) => `${count} dringend`,
   olderMentions: (rooms) => `In ${rooms} kann es ältere Erwähnungen geben.`,
   jumpToLatest: "Zur neuesten Nachricht",
+  jumpToUnread: "Zur ersten ungelesenen Nachricht",
   messageGone: "Diese Nachricht ist nicht mehr verfügbar.",
   arrivedLate: (count, time) =>
     `${count === 1 ? "1 Nachricht kam" : `${count} Nachrichten kamen`} verspätet an, um ${time}`,
@@ -313,6 +315,7 @@ export default {
   notSent: "Nicht gesendet.",
   pendingReaction: (emojis) => (emojis ? `Reaktion ${emojis} auf:` : "Reaktion wird entfernt von:"),
   pendingDeletion: "Wird gelöscht:",
+  ownReaction: "Ihre Reaktion",
   pendingMarks: {
     acknowledged: "Wird bestätigt:",
     withdrawn: "Bestätigung wird zurückgenommen:",

@@ -24,6 +24,7 @@ const texts = {
   filterRooms: "Filter by name, or enter a room's address",
   noRooms: "There are no rooms to show.",
   showMore: "Show more",
+  showLess: "Show less",
   join: "Join",
   open: "Open",
   notJoined: "You have not joined this room.",
@@ -176,6 +177,7 @@ const texts = {
   urgentCount: (count: number) => `${count} urgent`,
   olderMentions: (rooms: string) => `There may be older mentions in ${rooms}.`,
   jumpToLatest: "Jump to the latest message",
+  jumpToUnread: "Go to the first unread message",
   messageGone: "That message is no longer available.",
   arrivedLate: (count: number, time: string) =>
     `${count === 1 ? "1 message" : `${count} messages`} arrived late, at ${time}`,
@@ -294,6 +296,7 @@ const texts = {
   notSent: "Not sent.",
   pendingReaction: (emojis: string) => (emojis ? `Reacting with ${emojis} to:` : "Removing your reaction from:"),
   pendingDeletion: "Deleting:",
+  ownReaction: "Your reaction",
   pendingMarks: {
     acknowledged: "Acknowledging:",
     withdrawn: "Withdrawing the acknowledgement of:",

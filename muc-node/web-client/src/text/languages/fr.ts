@@ -25,6 +25,7 @@ export default {
   filterRooms: "Filtrer par nom ou saisir l’adresse d’un salon",
   noRooms: "Aucun salon à afficher.",
   showMore: "Afficher plus",
+  showLess: "Afficher moins",
   join: "Rejoindre",
   open: "Ouvrir",
   notJoined: "Vous n’avez pas rejoint ce salon.",
@@ -194,6 +195,7 @@ export default {
   urgentCount: (count) => (count === 1 ? "1 urgence" : `${count} urgences`),
   olderMentions: (rooms) => `Il peut y avoir des mentions plus anciennes dans ${rooms}.`,
   jumpToLatest: "Aller au dernier message",
+  jumpToUnread: "Aller au premier message non lu",
   messageGone: "Ce message n’est plus disponible.",
   arrivedLate: (count, time) =>
     `${count === 1 ? "1 message arrivé" : `${count} messages arrivés`} en retard, à ${time}`,
@@ -310,6 +312,7 @@ export default {
   notSent: "Non envoyé.",
   pendingReaction: (emojis) => (emojis ? `Réaction ${emojis} à\u00A0:` : "Retrait de votre réaction à :"),
   pendingDeletion: "Suppression de :",
+  ownReaction: "Votre réaction",
   pendingMarks: {
     acknowledged: "Acquittement de\u00A0:",
     withdrawn: "Retrait de l’acquittement de\u00A0:",
