@@ -1,4 +1,4 @@
-// On which sites the user's messages are stored. Nothing is cached, so the room is the only source.
+// On which sites the user's messages, deletions and reactions are stored. Only the room knows, and nothing is cached.
 import { hasFailed, isWaiting, MAX_IDS_PER_REQUEST, parseDelivery, type Status, watchDelivery } from "../xmpp/delivery";
 import { ignoreFailure } from "../xmpp/link";
 import type { Element } from "../xmpp/stanza";
@@ -14,6 +14,9 @@ export const SLOW_CONFIRMATION_MS = 60_000;
 
 export type Mark = "underway" | "delayed" | "failed";
 
+/** What the user has done to a message. */
+export type Subject = "message" | "deletion" | "reaction";
+
 interface Watch {
   startedAt: number;
   renewAt: number;
@@ -23,9 +26,6 @@ interface Watch {
 
 /** After an edit, what matters is where the new text is. */
 const newestId = (message: Message) => message.versions.at(-1) ?? message.id;
-
-/** Files stay with the first version. */
-const watchedIds = (message: Message) => (message.files ? [message.id, newestId(message)] : [newestId(message)]);
 
 const isComplete = (status?: Status) =>
   status && !status.partial && status.sites.every(({ state }) => state === "stored" || state === "file-link");
@@ -47,9 +47,33 @@ export class Delivery {
   constructor(
     private readonly context: Context,
     private readonly room: string,
+    private readonly ownId: () => string | undefined,
   ) {}
 
-  of(message: Message): Pick<Watch, "status" | "mark"> {
+  /** The user's entries that make up the message's present state. Files stay with the first version. */
+  watchedIds(message: Message) {
+    const { author, files, id, kind, removal, stored } = message;
+    const isOwn = author === this.ownId() && stored && kind !== "topic" && !removal;
+    const versions = isOwn ? [files && id, newestId(message)] : [];
+    return [...versions, this.#amendmentId(message)].filter((other) => other !== undefined);
+  }
+
+  /** A mark for the text takes precedence over one for the user's reaction to it. */
+  of(message: Message): Pick<Watch, "status" | "mark"> & { subject: Subject } {
+    const text = message.removal ? {} : this.#ofText(message);
+    const amendment = this.#watches.get(this.#amendmentId(message) ?? "");
+    if (text.mark || !(amendment?.mark || message.removal)) return { ...text, subject: "message" };
+    return { ...amendment, subject: message.removal ? "deletion" : "reaction" };
+  }
+
+  #amendmentId({ author, reactions, removal, retractionId }: Message) {
+    const ownId = this.ownId() ?? "";
+    if (removal) return (removal.by ?? author) === ownId ? retractionId : undefined;
+    const reaction = reactions.get(ownId);
+    return reaction?.stored ? reaction.id : undefined;
+  }
+
+  #ofText(message: Message): Pick<Watch, "status" | "mark"> {
     const newest = this.#watches.get(newestId(message));
     if (!message.files || !newest?.status) return newest ?? {};
     const first = this.#watches.get(message.id);
@@ -64,7 +88,7 @@ export class Delivery {
 
   /** Follows exactly these messages. Call it periodically: each call sends at most one request, for the newest due. */
   follow(messages: Message[], now = Date.now()) {
-    const ids = messages.flatMap(watchedIds);
+    const ids = messages.flatMap((message) => this.watchedIds(message));
     this.#watches = new Map(ids.map((id) => [id, this.#watches.get(id) ?? { startedAt: now, renewAt: 0 }]));
     this.#updateMarks(now);
     const due = [...this.#watches]

@@ -3,6 +3,7 @@ import { type Cursor, type Page, reactionsTo } from "../xmpp/archive";
 import { type Entry, isPage } from "../xmpp/entry";
 import type { Values } from "../xmpp/forms";
 import { failedWith } from "../xmpp/link";
+import * as ns from "../xmpp/ns";
 import { buildTranscript, isAmendment, type Message, removedContent, scrub } from "./transcript";
 
 /** This also bounds the number of DOM nodes. */
@@ -87,6 +88,22 @@ export class History {
     return this.#entries.findLast((entry) => entry.stored)?.id;
   }
 
+  /** Whether the window may lack changes, which `loadNewer` fetches. */
+  get isStale() {
+    return this.#mayPredateRecovery && !this.atEnd;
+  }
+
+  /** The loaded message that has a version with this id. */
+  find(id: string) {
+    return this.messages.find((message) => message.id === id || message.versions.includes(id));
+  }
+
+  /** Reads a message that is not loaded, without moving the window. */
+  async fetch(id: string) {
+    const read = () => this.read({ before: "" }, 1, { FORM_TYPE: [ns.MAM], ids: [id] });
+    return this.find(id) ?? buildTranscript((await read()).entries)[0];
+  }
+
   has(id: string) {
     return this.#entries.some((entry) => entry.id === id);
   }
@@ -133,8 +150,25 @@ export class History {
     return this.#load(() => this.#readLatest());
   }
 
-  /** Moves the window to an entry, or to the end of the log if the entry no longer exists. */
-  loadAround(id: string) {
+  /** Moves the window to a message, and returns its id. If it no longer exists, the window moves to the end. */
+  async loadAround(id: string) {
+    await this.#loadAround(id);
+    return this.find(this.shownFor(id))?.id;
+  }
+
+  /** Moves the window to the first message after a position in the log, and returns its id. */
+  async loadAfter(position: string) {
+    const { entries } = await this.#readPastHidden({ after: position }, 1).catch((error: unknown) => {
+      if (!failedWith(error, "item-not-found")) throw error;
+      return this.#readPastHidden({ after: "" }, 1);
+    });
+    const first = entries[0]?.id;
+    await (first ? this.#loadAround(first) : this.loadLatest());
+    const index = this.#entries.findIndex(({ id }) => id === first);
+    return this.#entries.slice(index).find(({ id }) => index >= 0 && this.find(id)?.id === id)?.id;
+  }
+
+  #loadAround(id: string) {
     return this.#load(async () => {
       this.#target = id;
       if (this.has(id)) return;

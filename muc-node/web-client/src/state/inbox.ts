@@ -94,7 +94,7 @@ export class Inbox {
   }
 
   /** Applies the counts that checked `known`. */
-  update(counts: Count[], known: string[], position: "current" | "moved") {
+  update(counts: Count[], known: string[], position: "current" | "moved" = "current") {
     const listed = counts.flatMap(({ items }) => items);
     this.#items = this.#items.filter(({ id }) => !known.includes(id) || listed.some((item) => item.id === id));
     for (const id of counts.flatMap(({ gone }) => gone)) this.#remove(id);
@@ -125,12 +125,18 @@ export class Inbox {
 
   /** Handles a move of the read position to the end of the log. */
   passAll() {
-    this.unlisted = 0;
+    this.pass();
+  }
+
+  /** Handles a move of the read position past these messages, or to the end of the log. */
+  pass(ids?: string[]) {
+    if (!ids) this.unlisted = 0;
     // Without an archive, no other device could open the messages.
     if (!this.room.occupancy.archived) return;
-    for (const { id, version } of this.pending) this.unseen.set(id, version);
-    for (const item of this.#items) item.read = true;
-    this.seen.clear();
+    const isPassed = (id: string) => !ids || ids.includes(id);
+    for (const { id, version } of this.pending) if (isPassed(id)) this.unseen.set(id, version);
+    for (const item of this.#items) item.read ||= isPassed(item.id);
+    for (const id of this.seen) if (isPassed(id)) this.seen.delete(id);
   }
 
   see(id: string) {

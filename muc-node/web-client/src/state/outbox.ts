@@ -56,9 +56,14 @@ export class Outbox {
     return this.items.find(({ draft }) => draft.reaction?.id === id);
   }
 
+  editOf({ id }: { id: string }) {
+    return this.items.find(({ draft }) => draft.edits === id);
+  }
+
   add(draft: Draft) {
-    // A repeat of an earlier set of reactions would replace this one.
-    const outdated = draft.reaction && this.reactionTo(draft.reaction.id);
+    // A repeat of an earlier edit or set of reactions would replace this one.
+    const { edits, reaction } = draft;
+    const outdated = edits ? this.editOf({ id: edits }) : reaction && this.reactionTo(reaction.id);
     if (outdated) this.remove(outdated.id);
     const item = { id: newId(), draft, queuedAt: Math.max(Date.now(), (this.items.at(-1)?.queuedAt ?? 0) + 1) };
     this.items.push(item);

@@ -85,7 +85,7 @@ export class Room {
     this.alerts = new RoomAlerts(this);
     this.outbox = new Outbox(context, jid);
     this.uploads = new Uploads(context, this);
-    this.delivery = new Delivery(context, jid);
+    this.delivery = new Delivery(context, jid, () => this.ownId);
     this.typing = new Typing(context, jid);
     this.mentions = new Mentions(this);
   }
@@ -129,7 +129,12 @@ export class Room {
 
   /** The loaded message that has a version with this id. */
   messageOf(id: string) {
-    return this.history.messages.find(({ versions }) => versions.includes(id));
+    return this.history.find(id);
+  }
+
+  /** Includes an edit that is still in the outbox. */
+  textOf(message: Pick<Entry, "id" | "text">) {
+    return this.outbox.editOf(message)?.draft.text ?? message.text;
   }
 
   /** Includes a change that is still in the outbox. */
@@ -193,11 +198,9 @@ export class Room {
     return this.sites.length > 0 || isRemote(this.context.account, this.partner?.jid);
   }
 
-  /** The user's loaded messages that other sites should have. */
+  /** The loaded messages that the user has written, removed or reacted to. */
   get ownMessages() {
-    return this.history.messages.filter(
-      (other) => this.isOwn(other) && other.stored && other.kind !== "topic" && !other.removal,
-    );
+    return this.history.messages.filter((message) => this.delivery.watchedIds(message).length > 0);
   }
 
   get lastOwnMessage() {
@@ -393,6 +396,15 @@ export class Room {
   send(draft: Draft) {
     this.outbox.add(draft);
     if (this.state === "ready") this.outbox.flush();
+  }
+
+  /** Sends a correction, unless the text is unchanged. */
+  edit(message: Entry, text: string, urgent: boolean) {
+    const { id, target, senderId, reply, files } = message;
+    const isUnchanged = text.trimEnd() === this.textOf(this.messageOf(id) ?? message).trimEnd();
+    if (isUnchanged && !this.outbox.editOf(message)?.held) return;
+    const draft = { text, urgent, files, edits: id, replaces: target ?? senderId };
+    this.send(this.mentions.attach({ ...draft, reply: reply && { id: reply.id, nick: "" } }));
   }
 
   async rename(nick: string) {

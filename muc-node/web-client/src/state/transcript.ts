@@ -7,6 +7,11 @@ export interface Message extends Entry {
   versions: string[];
   /** The newest reaction of each author. */
   reactions: Map<string, Entry>;
+  edited: boolean;
+  /** The author and the present text of the message to which this one replies. */
+  quoted?: Entry;
+  /** The stanza id of the entry that has removed the message. */
+  retractionId?: string;
 }
 
 export const isAmendment = ({ kind }: Entry) => kind === "correction" || kind === "reaction" || kind === "retraction";
@@ -32,7 +37,7 @@ function remove(message: Message, removal: Removal) {
 /** A file ends only with its message, so it stays visible even if the correction omits it. */
 function correct(message: Message, { text, mentioned, unstyled, spoiler, files = [] }: Entry) {
   const all = new Map([...(message.files ?? []), ...files].map((file) => [file.id, file]));
-  Object.assign(message, { mentioned, unstyled, spoiler }, splitCaption(text, [...all.values()]));
+  Object.assign(message, { mentioned, unstyled, spoiler, edited: true }, splitCaption(text, [...all.values()]));
 }
 
 /** `later` holds amendments from beyond the end of `entries`. */
@@ -68,6 +73,7 @@ export function buildTranscript(entries: Entry[], later: Entry[] = []): Message[
     } else if (entry.kind === "retraction") {
       if (target && entry.removal && !target.removal?.moderated && (!entry.author || entry.author === target.author)) {
         remove(target, entry.removal);
+        target.retractionId = entry.id;
       }
     } else if (own) {
       // A correction, or a further tombstone of the same retraction.
@@ -76,11 +82,12 @@ export function buildTranscript(entries: Entry[], later: Entry[] = []): Message[
       if (!own.removal) correct(own, entry);
     } else if (entry.kind !== "other" && index < entries.length) {
       // A correction whose original is not loaded stands in for it.
-      const message: Message = { ...entry, versions: [], reactions: new Map() };
+      const message: Message = { ...entry, versions: [], reactions: new Map(), edited: entry.kind === "correction" };
       messages.push(message);
       if (entry.kind !== "notice") addVersion(message, entry);
     }
   }
+  for (const message of messages) message.quoted = message.reply && byId.get(message.reply.id);
   return messages;
 }
 

@@ -7,6 +7,8 @@ import { attr, bare, childText, domain, type Element, newId, resource, withoutOv
 export interface Removal {
   moderated: boolean;
   reason: string;
+  /** The moderator's occupant id. */
+  by?: string;
 }
 
 /** A machine-readable part of a notice. The times are in Unix milliseconds. */
@@ -216,8 +218,10 @@ const MAX_REACTIONS_PER_AUTHOR = 20;
 const isEmoji = (text: string) => /^[\p{Extended_Pictographic}\p{Emoji_Component}]{1,16}$/u.test(text);
 
 function parseRemoval(element: Element): Removal {
-  const moderated = !!element.getChild("moderated", ns.MODERATE);
-  return { moderated, reason: moderated ? childText(element, "reason") : "" };
+  const moderation = element.getChild("moderated", ns.MODERATE);
+  if (!moderation) return { moderated: false, reason: "" };
+  const by = attr(moderation.getChild("occupant-id", ns.OCCUPANT_ID), "id");
+  return { moderated: true, reason: childText(element, "reason"), by };
 }
 
 /** Separates a reply (XEP-0461) from the quotation that it includes for other clients. Offsets count code points. */

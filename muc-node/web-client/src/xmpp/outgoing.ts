@@ -16,6 +16,8 @@ export interface Draft {
   references?: Reference[];
   /** The `id` attribute of the message that this one corrects. */
   replaces?: string;
+  /** The stanza id of that message. */
+  edits?: string;
   reply?: { id: string; nick: string; uri?: string };
   urgent?: boolean;
   files?: { name: string; url: string }[];
