@@ -41,6 +41,8 @@ export class Client implements Context {
   readonly reports = new Map<string, unknown>();
   /** The latest message from the site, until the user dismisses it. */
   announcement = "";
+  /** Counts the changes that can concern every room, such as a person's name. */
+  revision = 0;
   onChange?: () => void;
   onAlert?: (alert: Alert) => void;
   #unsaved = false;
@@ -58,7 +60,7 @@ export class Client implements Context {
   ) {
     this.directory = new Directory(this);
     this.invitations = new Invitations(this);
-    this.privateChats = new PrivateChats(this, tabStore);
+    this.privateChats = new PrivateChats(this.#newContext(), tabStore);
     for (const bookmark of store.get<stored.Bookmark[]>(ROOMS_KEY) ?? []) this.#add(bookmark);
     for (const key of store.keys(OUTBOX_PREFIX)) this.#add({ jid: bare(key.slice(OUTBOX_PREFIX.length)) });
     link.listen((stanza) => this.#receive(stanza));
@@ -84,8 +86,44 @@ export class Client implements Context {
   }
 
   changed() {
+    this.revision++;
+    this.#notify();
+  }
+
+  /** Reports a change without outdating any room's messages. */
+  #notify() {
     this.#unsaved = true;
     this.onChange?.();
+  }
+
+  /** A context whose changes leave the revisions of all others as they are. */
+  #newContext(): Context {
+    const { link, files, store, tabStore, account, directory } = this;
+    const client = () => this;
+    let ownRevision = 0;
+    return {
+      link,
+      files,
+      store,
+      tabStore,
+      account,
+      directory,
+      get preferences() {
+        return client().preferences;
+      },
+      get availability() {
+        return client().availability;
+      },
+      get revision() {
+        return client().revision + ownRevision;
+      },
+      changed: () => {
+        ownRevision++;
+        this.#notify();
+      },
+      report: this.report.bind(this),
+      alert: this.alert.bind(this),
+    };
   }
 
   report(problem: unknown, place: string) {
@@ -230,7 +268,8 @@ export class Client implements Context {
     const { show, status } = this.availability;
     if (preferences.dnd !== (show === "dnd")) this.#announceAvailability(preferences.dnd ? "dnd" : "", status);
     if (wordsChanged && this.connected) this.rooms.forEach((room) => room.recount());
-    this.changed();
+    if (wordsChanged) this.changed();
+    else this.#notify();
   }
 
   /** "Do not disturb" belongs to the account. The other states and the status message belong to this tab. */
@@ -267,7 +306,7 @@ export class Client implements Context {
   }
 
   #add(bookmark: stored.Bookmark) {
-    const room = this.rooms.get(bookmark.jid) ?? new Room(this, bookmark);
+    const room = this.rooms.get(bookmark.jid) ?? new Room(this.#newContext(), bookmark);
     room.bookmark = { ...room.bookmark, ...bookmark };
     this.rooms.set(room.jid, room);
     // The room's own count finds these mentions.
@@ -312,7 +351,8 @@ export class Client implements Context {
     } else if (room) {
       this.privateChats.receive(room, stanza);
     }
-    this.changed();
+    room?.context.changed();
+    this.#notify();
   }
 
   #deliver(room: Room, stanza: Element) {

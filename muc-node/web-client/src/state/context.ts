@@ -50,6 +50,8 @@ export interface Context {
   readonly directory: Directory;
   readonly preferences: Preferences;
   readonly availability: { show: string; status: string };
+  /** Increases with each change that can concern this context. Each room has a context of its own. */
+  readonly revision: number;
   changed(): void;
   /** Tells the user about a failure or an event that belongs to no message. `place` is usually a room's address. */
   report(problem: unknown, place: string): void;

@@ -11,7 +11,7 @@ import { useShell } from "./hooks";
 export function useWatch(room: Room, file: Attachment) {
   const { client } = useShell();
   const ref = useRef<HTMLDivElement>(null);
-  const [watch] = useState(() => new FileWatch(client, file));
+  const [watch] = useState(() => new FileWatch(room.context, file));
   // A room with a password serves its files only after the join.
   const isActive = client.connected && room.state === "ready" && !watch.isFinal;
   useEffect(() => {

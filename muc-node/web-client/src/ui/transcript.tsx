@@ -13,6 +13,7 @@ import type { Intent } from "./composer";
 import { Invite } from "./dialogs/invite";
 import { arrowStep, useShell, useWindowEvent } from "./hooks";
 import { Icon } from "./icon";
+import { Memo } from "./memo";
 import { RoomMessage } from "./message";
 import { Notice } from "./notice";
 import { arrange } from "./rows";
@@ -64,15 +65,22 @@ function NextMention({ count, onClick }: { count: number; onClick: () => void })
   );
 }
 
-export function Transcript({
-  room,
-  linked,
-  onIntent,
-}: {
+interface Props {
   room: Room;
   linked?: string;
+  /** A message keeps the function that it was first drawn with. */
   onIntent: (intent: Intent) => void;
-}) {
+}
+
+export function Transcript(props: Props) {
+  return (
+    <Memo inputs={[props.room.context.revision, props.linked]}>
+      <Timeline {...props} />
+    </Memo>
+  );
+}
+
+function Timeline({ room, linked, onIntent }: Props) {
   const { ref, scroller } = useScrolling(room, linked);
   const { messages, atStart, following } = room.history;
   const unreadId = firstUnread(room, scroller.readUpTo);
