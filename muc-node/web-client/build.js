@@ -103,15 +103,21 @@ for (const file of languages.outputFiles) {
 }
 const TRANSLATIONS = JSON.stringify(translationUrls);
 
-const remover = await build({ ...assets, entryPoints: { location: "src/location/remove.ts" } });
-for (const file of remover.outputFiles) emit(file.path, file.text);
-const LOCATION_REMOVER = JSON.stringify(remover.outputFiles.map(urlOf)[0]);
+const onDemand = await build({
+  ...assets,
+  entryPoints: { location: "src/location/remove.ts", emoji: "src/text/emoji-search.ts" },
+  metafile: true,
+});
+for (const file of onDemand.outputFiles) emit(file.path, file.text);
+const SCRIPTS = JSON.stringify(
+  Object.fromEntries(onDemand.outputFiles.map((file) => [path.basename(file.path).split("-")[0], urlOf(file)])),
+);
 
 const page = await build({
   ...assets,
   entryPoints: ["src/main.tsx", "src/styles/main.css"],
   loader: { ".json": "file" },
-  define: { TRANSLATIONS, LOCATION_REMOVER },
+  define: { TRANSLATIONS, SCRIPTS },
   plugins: [emojiNames, shortTextKeys],
   // These equivalents of xmpp.js's dependencies are smaller, which keeps a first visit within its limit.
   alias: { events: "eventemitter3", "ltx/lib": "ltx/src" },
@@ -148,7 +154,7 @@ const worker = await build({
 });
 for (const file of worker.outputFiles) emit(file.path, file.text);
 
-const packages = Object.keys(page.metafile.inputs).flatMap(
+const packages = Object.keys({ ...page.metafile.inputs, ...onDemand.metafile.inputs }).flatMap(
   (input) => input.match(/^.*node_modules\/(?:@[^/]+\/)?[^/]+/) ?? [],
 );
 emit("LICENSES.txt", [...new Set(packages)].sort().map(licence).join("\n---\n\n"));

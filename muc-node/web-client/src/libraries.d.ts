@@ -39,9 +39,8 @@ declare module "saslmechanisms" {
   export default Factory;
 }
 declare module "emojilib" {
-  /** The build copies the library's JSON file, and substitutes its URL. */
-  const url: string;
-  export default url;
+  const keywords: Record<string, string[]>;
+  export default keywords;
 }
 declare module "gemoji/names.json" {
   /** The build generates this file, and substitutes its URL. */

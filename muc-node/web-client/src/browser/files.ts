@@ -1,15 +1,9 @@
 // The HTTP requests for files.
-import type { removeLocation } from "../location/remove";
 import type { FileService, FileStatus } from "../state/files";
 import { Failure } from "../xmpp/link";
-
-/** The URL of the script. The build defines this constant. */
-declare const LOCATION_REMOVER: string;
+import { loadScript } from "./scripts";
 
 const STATUS_TIMEOUT_MS = 20_000;
-
-/** A browser remembers that an import has failed, unless the URL differs. */
-let failedImports = 0;
 
 /** The node explains a refusal in plain text. A proxy in front of it sends a page instead. */
 function refusal(status: number, type: string | null, body: string) {
@@ -19,10 +13,8 @@ function refusal(status: number, type: string | null, body: string) {
 
 export const fileService: FileService = {
   async removeLocation(file) {
-    const script = (await import(`${LOCATION_REMOVER}#${failedImports}`).catch(() => {
-      failedImports++;
-      throw new Failure("upload-interrupted");
-    })) as { removeLocation: typeof removeLocation };
+    const script = await loadScript("location");
+    if (!script) throw new Failure("upload-interrupted");
     return script.removeLocation(file);
   },
 

@@ -1,8 +1,8 @@
 // The emoji picker. It loads the full list only when the user searches.
-import emojiUrl from "emojilib";
-import { useCallback, useState } from "preact/hooks";
+import { useCallback, useMemo, useState } from "preact/hooks";
+import { loadScript } from "../../browser/scripts";
+import { loadShortCodes } from "../../browser/short-codes";
 import { t } from "../../text/catalogue";
-import { matches } from "../../text/format";
 import { Failure } from "../../xmpp/link";
 import { Filter, Problem } from "../controls";
 import { useLoaded, useShell } from "../hooks";
@@ -12,8 +12,10 @@ import { Popover } from "./popover";
 const COMMON = "👍 👎 ✅ ❌ 👀 🎉 ❤️ 🙏 😀 😂 🙂 😉 🤔 😮 😢 😅 👋 👏 💪 🚀 🔥 ⚠️ ❓ ☕".split(" ");
 const MAX_RESULTS = 64;
 
-async function fetchKeywords() {
-  return Object.entries((await (await fetch(emojiUrl)).json()) as Record<string, string[]>);
+async function loadSearch() {
+  const [script, shortCodes] = await Promise.all([loadScript("emoji"), loadShortCodes()]);
+  if (!script || !shortCodes) throw Failure.offline();
+  return script.emojiSearch(shortCodes, COMMON);
 }
 
 interface Props {
@@ -21,24 +23,12 @@ interface Props {
   onPick: (emoji: string) => void;
 }
 
-/** Lists the emoji that have `filter` as a whole keyword first, because Enter picks the first one. */
-function find(keywords: [string, string[]][], filter: string) {
-  const isExact = (words: string[]) => Number(words.includes(filter.trim().toLowerCase()));
-  return keywords
-    .filter(([emoji, words]) => matches(emoji + words.join(" ").replaceAll("_", " "), filter))
-    .sort(([, a], [, b]) => isExact(b) - isExact(a))
-    .slice(0, MAX_RESULTS)
-    .map(([emoji]) => emoji);
-}
-
 function EmojiPicker({ label, anchor, onPick }: Props & { anchor: Element }) {
   const { showDialog } = useShell();
   const [filter, setFilter] = useState("");
   const isSearching = filter !== "";
-  const { value, error } = useLoaded(
-    useCallback(async () => (isSearching ? fetchKeywords() : undefined), [isSearching]),
-  );
-  const found = isSearching ? value && find(value, filter) : COMMON;
+  const { value, error } = useLoaded(useCallback(async () => (isSearching ? loadSearch() : undefined), [isSearching]));
+  const found = useMemo(() => (filter ? value?.(filter).slice(0, MAX_RESULTS) : COMMON), [value, filter]);
   const pick = (emoji: string) => {
     showDialog();
     // Closing the dialog moves the focus, and `onPick` must have the last word.
@@ -55,7 +45,7 @@ function EmojiPicker({ label, anchor, onPick }: Props & { anchor: Element }) {
       <form onSubmit={pickFirst}>
         <Filter label={t.findEmoji} onChange={setFilter} />
       </form>
-      <Problem error={error && Failure.offline()} />
+      <Problem error={error} />
       <div class={isSearching ? "emojis found" : "emojis"} data-empty={found ? t.noMatches : error ? "" : t.loading}>
         {found?.map((emoji, index) => (
           <button key={emoji} autofocus={isTouch && index === 0} onClick={() => pick(emoji)}>
