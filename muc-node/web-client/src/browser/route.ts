@@ -6,6 +6,7 @@ export interface Route {
   message?: string;
   /** The other person of a private chat. */
   person?: string;
+  /** With "search" and "result", the search is open beside `room`. A narrow screen shows the one that is named. */
   page?: string;
   /** The notification that leads here is a page. */
   urgent?: string;
@@ -27,6 +28,27 @@ export function href(route: Route) {
   return `#${new URLSearchParams(parts).toString().replaceAll("%40", "@")}`;
 }
 
-export function navigate(route: Route) {
-  location.hash = href(route);
+const DIALOG_STATE = "dialog";
+
+/** Whether the current entry of the browser's history stands for an open dialog. */
+export const isDialogEntry = () => history.state === DIALOG_STATE;
+
+export function addDialogEntry() {
+  if (!isDialogEntry()) history.pushState(DIALOG_STATE, "");
 }
+
+export function navigate(route: Route) {
+  if (isDialogEntry() && href(route) !== location.hash) location.replace(href(route));
+  else location.hash = href(route);
+}
+
+export const hasSearch = ({ page }: Route) => page === "search" || page === "result";
+
+/** The view that a search leaves in place. */
+export const withoutSearch = ({ room, message, person }: Route): Route => ({ room, message, person });
+
+export const searchRoute = (criteria: Route = {}): Route => ({
+  ...withoutSearch(currentRoute()),
+  page: "search",
+  ...criteria,
+});

@@ -111,11 +111,13 @@ export interface FormProps {
   danger?: boolean;
   /** `field` returns the text of a named control. */
   onSubmit: (field: (name: string) => string) => unknown;
+  /** Adds a button that cancels. */
+  onCancel?: () => void;
   children?: ComponentChildren;
 }
 
 /** A form that shows why its submission failed. */
-export function Form({ action, danger, onSubmit, children }: FormProps) {
+export function Form({ action, danger, onSubmit, onCancel, children }: FormProps) {
   const { busy, error, run } = useAction();
   const submit = (event: SubmitEvent) => {
     event.preventDefault();
@@ -127,6 +129,11 @@ export function Form({ action, danger, onSubmit, children }: FormProps) {
       {children}
       <Problem error={error} />
       <div class="buttons">
+        {onCancel && (
+          <button type="button" onClick={onCancel}>
+            {t.cancel}
+          </button>
+        )}
         <button class={danger ? "primary danger" : "primary"} disabled={busy}>
           {action}
         </button>

@@ -1,9 +1,10 @@
 // Modal dialogs. The browser confines the focus to an open dialog, and restores it afterwards.
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef } from "preact/hooks";
+import { addDialogEntry, isDialogEntry } from "../../browser/route";
 import { t } from "../../text/catalogue";
 import { Form, type FormProps } from "../controls";
-import { useShell } from "../hooks";
+import { useShell, useWindowEvent } from "../hooks";
 import { IconButton } from "../icon";
 
 /** Chromium returns the focus to a text field without its caret, and the field then ignores all typing. */
@@ -14,8 +15,21 @@ export function restoreCaret() {
   field.focus();
 }
 
-/** Returns the attributes that make a `<dialog>` modal. */
-export function useModal() {
+/** Makes Back close the dialog, instead of changing the page behind it. */
+function useBackToClose(isEnabled: boolean) {
+  const { showDialog } = useShell();
+  useLayoutEffect(() => {
+    if (!isEnabled) return;
+    addDialogEntry();
+    // A dialog that replaces this one inherits the entry.
+    return () => queueMicrotask(() => isDialogEntry() && !document.querySelector("dialog:modal") && history.back());
+  }, [isEnabled]);
+  useWindowEvent("popstate", () => isEnabled && !isDialogEntry() && showDialog());
+}
+
+/** Returns the attributes that make a `<dialog>` modal. One that fills the screen looks like a page, as any on a phone. */
+export function useModal(fillsScreen = false) {
+  useBackToClose(fillsScreen || matchMedia("(pointer: coarse)").matches);
   const { showDialog } = useShell();
   const ref = useRef<HTMLDialogElement>(null);
   useLayoutEffect(() => {
@@ -56,7 +70,7 @@ export function FormDialog({ title, onSubmit, ...form }: { title: string } & For
   };
   return (
     <Dialog title={title}>
-      <Form {...form} onSubmit={submit} />
+      <Form {...form} onSubmit={submit} onCancel={() => showDialog()} />
     </Dialog>
   );
 }

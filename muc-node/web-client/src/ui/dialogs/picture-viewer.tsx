@@ -57,7 +57,7 @@ export function PictureViewer({ room, first }: { room: Room; first: Attachment }
   const index = unique.findIndex(({ file }) => file.id === id);
   const current = unique[index];
   const step = (by: number) => setId(unique.at((index + by) % unique.length)?.file.id ?? id);
-  const modal = useModal();
+  const modal = useModal(true);
   // The picture's message has been deleted.
   useEffect(() => void (index < 0 && showDialog()), [index, showDialog]);
   useWindowEvent("keydown", ({ key, altKey }) => {
