@@ -1,7 +1,7 @@
 // Finds people, to invite them or to write to them.
 import { t } from "../text/catalogue";
 import { matches } from "../text/format";
-import { foldAddress } from "../text/words";
+import { foldAddress, foldSpelling, hasPhrase } from "../text/words";
 import { invite } from "../xmpp/administration";
 import type { Named } from "../xmpp/discovery";
 import { Failure, ignoreFailure, ignoreRefusal } from "../xmpp/link";
@@ -27,6 +27,10 @@ export const canConverse = (account: Account, jid: string) =>
 
 export const matchesPerson = ({ jid, name }: Named, search: string) =>
   matches(name, search) || matches(search.includes("@") ? jid : localpart(jid), search);
+
+/** Whether `typed` is the person's user name, or whole words of their name. */
+export const isCalled = ({ jid, name }: Named, typed: string) =>
+  foldSpelling(localpart(jid)) === foldSpelling(typed) || hasPhrase(foldSpelling(name), foldSpelling(typed));
 
 export const joinTags = (...parts: (string | false | undefined)[]) => parts.filter(Boolean).join(" · ");
 
