@@ -5,10 +5,10 @@ import { Scroller } from "../src/ui/scrolling";
 
 /** Whether a transcript that was at its end still follows, if a message arrives between `change` and its event. */
 function followsAfter(change: { clientHeight?: number; scrollTop: number }) {
-  const room = { history: { following: true, atEnd: true } } as Room;
+  const room = { history: { following: true, atEnd: true }, context: { changed() {} } } as Room;
   const box = { scrollHeight: 1000, clientHeight: 400, scrollTop: 600, querySelectorAll: () => [] };
   const scroller = new Scroller(room);
-  scroller.onScroll(box as unknown as HTMLElement);
+  scroller.onLayout({ ...box, scrollHeight: 600 } as unknown as HTMLElement);
   scroller.onLayout({ ...box, ...change, scrollHeight: 1300 } as unknown as HTMLElement);
   return room.history.following;
 }

@@ -12,6 +12,7 @@ import { parseReadState } from "../xmpp/unread";
 import { Blocklist } from "./blocklist";
 import type { Account, Context } from "./context";
 import { Directory } from "./directory";
+import { Drafts } from "./drafts";
 import type { FileService } from "./files";
 import { Invitations } from "./invitations";
 import { OutsideMentions } from "./outside-mentions";
@@ -31,6 +32,7 @@ export class Client implements Context {
   readonly blocklist = new Blocklist(this);
   readonly outsideMentions = new OutsideMentions(this);
   readonly directory: Directory;
+  readonly drafts: Drafts;
   readonly invitations: Invitations;
   readonly privateChats: PrivateChats;
   preferences: stored.Preferences = { words: [], sound: true, dnd: false, quietUrgent: false, notify: {} };
@@ -59,6 +61,7 @@ export class Client implements Context {
     readonly files: FileService,
   ) {
     this.directory = new Directory(this);
+    this.drafts = new Drafts(tabStore);
     this.invitations = new Invitations(this);
     this.privateChats = new PrivateChats(this.#newContext(), tabStore);
     for (const bookmark of store.get<stored.Bookmark[]>(ROOMS_KEY) ?? []) this.#add(bookmark);
@@ -98,7 +101,7 @@ export class Client implements Context {
 
   /** A context whose changes leave the revisions of all others as they are. */
   #newContext(): Context {
-    const { link, files, store, tabStore, account, directory } = this;
+    const { link, files, store, tabStore, account, directory, drafts } = this;
     const client = () => this;
     let ownRevision = 0;
     return {
@@ -108,6 +111,7 @@ export class Client implements Context {
       tabStore,
       account,
       directory,
+      drafts,
       get preferences() {
         return client().preferences;
       },
@@ -198,7 +202,9 @@ export class Client implements Context {
   /** Enters a room and bookmarks it. After a refusal, the room stays in the list and shows the reason. */
   async join(bookmark: stored.Bookmark) {
     if (!this.connected) throw Failure.offline();
+    const isNew = !this.rooms.has(bookmark.jid);
     const room = this.#add(bookmark);
+    room.unread.isNewcomer ||= isNew;
     await room.enter();
     if (room.state !== "refused") await this.#bookmark(room);
   }
@@ -215,6 +221,7 @@ export class Client implements Context {
     const jid = `${localpart ?? newId()}@${this.account.roomDomain}`;
     if (this.rooms.get(jid)?.occupancy.joined) throw new Failure("room-exists");
     const room = this.#add({ jid, name });
+    room.unread.isNewcomer = true;
     await room.enter({
       FORM_TYPE: [`${ns.MUC}#roomconfig`],
       "muc#roomconfig_roomname": [name],
@@ -246,6 +253,7 @@ export class Client implements Context {
     else stored.retractItem(this.link, ns.DISPLAYED, room.jid).catch(ignoreFailure);
     for (const { id } of room.outbox.items) room.outbox.remove(id);
     this.#remove(room);
+    this.drafts.delete(room.jid);
   }
 
   /** Reads the preferences again first, because another device may have changed them. */

@@ -3,6 +3,7 @@ import type { Alert } from "../text/alert";
 import type { Preferences } from "../xmpp/account";
 import type { Link } from "../xmpp/link";
 import type { Directory } from "./directory";
+import type { Drafts } from "./drafts";
 import type { FileService } from "./files";
 import type { Store } from "./store";
 
@@ -48,6 +49,7 @@ export interface Context {
   readonly tabStore: Store;
   readonly account: Account;
   readonly directory: Directory;
+  readonly drafts: Drafts;
   readonly preferences: Preferences;
   readonly availability: { show: string; status: string };
   /** Increases with each change that can concern this context. Each room has a context of its own. */

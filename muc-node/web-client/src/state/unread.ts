@@ -13,12 +13,14 @@ import {
 import type { Room } from "./room";
 
 const MAX_REMEMBERED_ARRIVALS = 1000;
+/** An ordinary count of the room ends here. Beyond it, the client does not follow edits and deletions. */
+const MAX_EXACT_COUNT = 1000;
 
 export type Weight = "none" | "message" | "mention";
 
 /** The part of the log in which a deep count has already looked for mentions. */
 export interface Scanned {
-  /** The read position and the highlight words of that count. */
+  /** The highlight words of that count. */
   key: string;
   last: string;
   /** The count did not reach the read position. */
@@ -35,17 +37,65 @@ export class Unread {
   /** The user has marked messages of the open room as unread, so showing them must not mark them as read. */
   held = false;
   scanned?: Scanned;
+  /** The user is joining the room. The next count ends at the first message that can be unread. */
+  isNewcomer = false;
   #rewound = false;
   #published = parseReadState();
   /** The state that another device has replaced, until a count shows which of the two is further on. */
   #replaced?: ReadState;
   /** The recent live entries, oldest first. */
-  #arrivals: { id: string; weight: Weight }[] = [];
+  #arrivals: { id: string; counts: boolean; weight: Weight }[] = [];
+  /** The position at which nothing is unread. */
+  #end = "";
+  /** The message that follows a position which is not a loaded message itself. */
+  #successor?: { position: string; id?: string };
 
   constructor(private readonly room: Room) {}
 
   get mentions() {
     return this.room.inbox.count;
+  }
+
+  get label() {
+    return this.count >= MAX_EXACT_COUNT ? `${MAX_EXACT_COUNT}+` : `${this.count}${this.more ? "+" : ""}`;
+  }
+
+  /** A long archive that the user has never opened can begin years ago, so it opens at its end. */
+  get opensAtFirst() {
+    return this.count > 0 && (!!this.position || this.#rewound || this.count < MAX_EXACT_COUNT);
+  }
+
+  /** The loaded messages after the position, or `undefined` if the position is outside the window. */
+  get rest() {
+    const { history, occupancy } = this.room;
+    const { messages } = history;
+    const indexOf = (id?: string) => messages.findIndex((message) => message.id === id);
+    const last = indexOf(this.position);
+    if (last >= 0) return messages.slice(last + 1);
+    const next = this.#successor?.position === this.position ? indexOf(this.#successor.id) : -1;
+    if (next >= 0) return messages.slice(next);
+    if (!this.position && history.atStart && occupancy.archived) return messages;
+    // The position names an amendment, or a message that has reached only another device, or the room has no archive.
+    if (!history.atEnd || this.more) return undefined;
+    if (this.count === 0) return [];
+    const first = messages.filter((message) => this.#counts(message)).at(-this.count);
+    if (first) return messages.slice(indexOf(first.id));
+    return history.atStart || !occupancy.archived ? messages : undefined;
+  }
+
+  /** The first unread message, if it is loaded. */
+  get first() {
+    return this.count > 0 ? this.rest?.find((message) => this.#counts(message)) : undefined;
+  }
+
+  /** Moves the history's window to the first unread message. */
+  async loadFirst() {
+    const { position } = this;
+    this.#successor = { position, id: await this.room.history.loadAfter(position) };
+  }
+
+  #counts(entry: Entry) {
+    return entry.kind === "text" && this.room.notifier.weigh(entry) !== "none";
   }
 
   /** Some unread messages are too far back for the inbox. */
@@ -69,58 +119,75 @@ export class Unread {
   }
 
   /** Returns false for an entry that the room has delivered before. */
-  receive(id: string, weight: Weight) {
+  receive(id: string, weight: Weight, kind: Entry["kind"] = weight === "none" ? "other" : "text") {
     if (this.#arrivals.some((arrival) => arrival.id === id)) return false;
-    if (this.#arrivals.push({ id, weight }) > MAX_REMEMBERED_ARRIVALS) this.#arrivals.shift();
-    this.#add(weight);
+    const counts = kind === "text" && weight !== "none";
+    if (this.#arrivals.push({ id, counts, weight }) > MAX_REMEMBERED_ARRIVALS) this.#arrivals.shift();
+    // Other clients ignore a position that names a reaction, a correction or a notice.
+    if (this.room.occupancy.archived && (kind === "text" || weight !== "none")) this.#end = id;
+    if (counts) this.count++;
+    // A correction that adds a mention makes its message unread, which it may be already.
+    else if (weight !== "none") this.room.recountLater();
     return true;
   }
 
-  #add(weight: Weight) {
-    if (weight !== "none") this.count++;
+  /** Moves the position forwards to a loaded message. */
+  markReadUpTo(id?: string) {
+    const { context, history, inbox } = this.room;
+    const { rest } = this;
+    if (!rest) return;
+    const length = rest.findIndex((message) => message.id === id) + 1;
+    const passed = rest.slice(0, length);
+    const newest = passed.findLast(({ stored, kind }) => stored && kind === "text");
+    if (newest) this.#moveTo(newest.id);
+    const count = passed.filter((message) => this.#counts(message)).length;
+    this.count = Math.max(0, this.count - count);
+    if (history.atEnd && !history.isStale && !rest.slice(length).some((message) => this.#counts(message))) {
+      // What the count still holds are mentions that corrections have added to earlier messages.
+      if (this.count > 0 || count > 0) this.markAllRead();
+    } else if (count > 0) {
+      inbox.pass(passed.map((message) => message.id));
+      // A lower bound must not shrink, and the position may have passed some of the unlisted mentions.
+      if (this.more) this.count += count;
+      if (inbox.unlisted > 0) this.scanned = undefined;
+      this.room.recountLater();
+      context.changed();
+    }
   }
 
-  /**
-   * Moves the position forwards to the newest message among `entries`, which must reach the end of the log. Other
-   * clients ignore a position that names a reaction, a correction or a notice, so a correction qualifies only if it
-   * counts as unread.
-   */
   markRead(entries: readonly Entry[]) {
-    const newest = entries.findLastIndex(
-      (entry) => entry.stored && (entry.kind === "text" || this.room.notifier.weigh(entry) !== "none"),
-    );
-    const current = entries.findIndex(({ id }) => id === this.position);
-    // If nothing is unread, an unknown position can name a message that has reached only another device.
-    const isBehind =
-      current >= 0 || this.count > 0 || !this.position || this.#arrivals.some(({ id }) => id === this.position);
-    const id = newest > current && isBehind ? entries[newest]?.id : undefined;
-    if (id) {
-      this.position = id;
-      this.#rewound = false;
-      this.#replaced = undefined;
-    }
-    if (!id && this.count === 0) return;
-    this.room.inbox.passAll();
+    if (entries.length > 0) this.markAllRead();
+  }
+
+  markAllRead() {
+    if (this.count > 0 && this.#end) this.#moveTo(this.#end);
+    this.room.inbox.pass();
     this.reset();
+  }
+
+  #moveTo(position: string, rewound = false) {
+    this.position = position;
+    this.#rewound = rewound;
+    this.#replaced = undefined;
   }
 
   /** Moves the position to the message before `id`, unless `id` is unread already. */
   async markUnread(id: string) {
     const { context, history, inbox, jid } = this.room;
-    const index = history.entries.findIndex((entry) => entry.id === id);
+    const { messages } = history;
+    const index = messages.findIndex((message) => message.id === id);
     const previous =
-      history.entries.slice(0, index).findLast((entry) => entry.stored && entry.kind === "text") ??
+      messages.slice(0, index).findLast(({ stored, kind }) => stored && kind === "text") ??
       (await readArchive(context.link, jid, { before: id }, 1)).entries[0];
     const position = previous?.id ?? "";
     const isBackwards = this.count === 0 || (await this.#countAfter(position)).count > this.count;
     this.held = true;
     if (isBackwards) {
-      this.position = position;
-      this.#rewound = true;
-      this.#replaced = undefined;
+      this.#moveTo(position, true);
+      this.#successor = { position, id };
       inbox.seen.clear();
     } else {
-      for (const entry of history.entries.slice(index)) inbox.seen.delete(entry.id);
+      for (const version of messages.slice(index).flatMap(({ versions }) => versions)) inbox.seen.delete(version);
     }
     this.scanned = undefined;
     this.publish();
@@ -141,6 +208,7 @@ export class Unread {
     const own = this.#state;
     this.#published = stored;
     if (stored.position !== base.position || stored.rewound !== base.rewound) {
+      if (stored.rewound || this.scanned?.unlisted) this.scanned = undefined;
       if (stored.rewound) this.#replaced = undefined;
       else if (own.position && own.position !== stored.position) this.#replaced ??= own;
       this.position = stored.position;
@@ -170,6 +238,7 @@ export class Unread {
     const { known } = inbox;
     let { position } = this;
     const newestBefore = this.#arrivals.at(-1)?.id;
+    const endBefore = this.#end;
     let result = await this.#countAfter(position, { cached, known });
     const replaced = this.#replaced;
     if (replaced && result.count > 0) {
@@ -183,23 +252,36 @@ export class Unread {
     }
     if (!result.more) this.scanned = undefined;
     const deep = result.more ? await this.#countDeep(position, result.last) : [];
-    inbox.update([result, ...deep], known, position === this.position ? "current" : "moved");
-    if (position === this.position) {
-      this.#replaced = undefined;
-      this.count = result.count;
-      this.more = result.more;
-      const counted = this.#arrivals.findLastIndex(
-        ({ id }) => id === newestBefore || id === position || id === result.last,
-      );
-      for (const { weight } of this.#arrivals.slice(counted + 1)) this.#add(weight);
-      context.changed();
+    if (position !== this.position) {
+      this.room.recountLater();
+      return result;
     }
+    inbox.update([result, ...deep], known);
+    this.#replaced = undefined;
+    this.count = result.count;
+    this.more = result.more;
+    if (result.last && endBefore === this.#end) this.#end = result.last;
+    if (this.isNewcomer) this.#skipHistory(result.last);
+    const counted = this.#arrivals.findLastIndex(
+      ({ id }) => id === newestBefore || id === position || id === result.last,
+    );
+    this.count += this.#arrivals.slice(counted + 1).filter(({ counts }) => counts).length;
+    context.changed();
     return result;
+  }
+
+  /** In an empty room, the stored state tells all devices that everything from the start is unread. */
+  #skipHistory(last: string) {
+    this.isNewcomer = false;
+    if (this.position || this.#rewound) return;
+    this.#moveTo(last, !last);
+    this.room.inbox.pass();
+    this.reset();
   }
 
   /** Looks for mentions beyond the reach of an ordinary count. This is expensive, so it covers each message once. */
   async #countDeep(position: string, last: string) {
-    const key = JSON.stringify([position, this.room.context.preferences.words]);
+    const key = JSON.stringify(this.room.context.preferences.words);
     const earlier = this.scanned?.key === key ? this.scanned : undefined;
     if (earlier?.last === last) return [];
     const result = await this.#countAfter(earlier?.last ?? position, { deep: "true" });

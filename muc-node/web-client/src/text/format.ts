@@ -8,6 +8,7 @@ const formatsFor = (locale?: string) => ({
   date: new Intl.DateTimeFormat(locale, { dateStyle: "medium", timeStyle: "short" }),
   moment: new Intl.DateTimeFormat(locale, { dateStyle: "medium", timeStyle: "medium" }),
   age: new Intl.RelativeTimeFormat(locale, { style: "short" }),
+  nearDay: new Intl.RelativeTimeFormat(locale, { numeric: "auto" }),
   size: new Intl.NumberFormat(locale, { maximumFractionDigits: 1 }),
 });
 
@@ -18,10 +19,15 @@ export function setLocale(locale: string) {
 }
 
 export const formatTime = (at: number) => formats.time.format(at);
-export const formatDay = (at: number) => formats.day.format(at);
 export const formatDate = (at: number) => formatTimeOn(at, Date.now());
 export const formatMoment = (at: number) => formats.moment.format(at);
 export const isSameDay = (a: number, b: number) => new Date(a).toDateString() === new Date(b).toDateString();
+
+export function formatDay(at: number, now = Date.now()) {
+  const yesterday = new Date(now).setDate(new Date(now).getDate() - 1);
+  if (!isSameDay(at, now) && !isSameDay(at, yesterday)) return formats.day.format(at);
+  return formats.nearDay.format(isSameDay(at, now) ? 0 : -1, "day").replace(/^./, (initial) => initial.toUpperCase());
+}
 
 /** Includes the date unless it is that of `day`. */
 export const formatTimeOn = (at: number, day: number) => (isSameDay(at, day) ? formats.time : formats.date).format(at);

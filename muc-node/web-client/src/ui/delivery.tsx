@@ -50,18 +50,27 @@ function summarise({ sites, partial }: Status, directory: Directory) {
 
 export function DeliveryMark({ room, message, tabIndex }: Props & { tabIndex: number }) {
   const { showDialog } = useShell();
-  const { status, mark } = room.delivery.of(message);
+  const { status, mark, subject } = room.delivery.of(message);
   if (!status || !mark) return null;
-  const label = summarise(status, room.context.directory);
+  const summary = summarise(status, room.context.directory);
+  const label = subject === "reaction" ? `${t.ownReaction} · ${summary}` : summary;
   const open = (event: Event) => {
     // The mark may be gone when the dialog returns the focus.
     (event.currentTarget as HTMLElement).closest("article")?.focus();
     showDialog(<DeliveryDialog room={room} message={message} />);
   };
   return (
-    <button class="delivery" data-mark={mark} tabIndex={tabIndex} title={label} aria-haspopup="dialog" onClick={open}>
+    <button
+      class="delivery"
+      data-mark={mark}
+      data-subject={subject}
+      tabIndex={tabIndex}
+      title={label}
+      aria-haspopup="dialog"
+      onClick={open}
+    >
       <Icon name={mark === "failed" ? "info" : "clock"} />
-      {mark !== "underway" && label}
+      {mark !== "underway" && <span>{label}</span>}
     </button>
   );
 }
@@ -100,7 +109,8 @@ function Group({ state, sites, links }: GroupProps) {
 export function DeliveryDialog({ room, message }: Props) {
   const { client } = useShell();
   const [filter, setFilter] = useState("");
-  const { status } = room.delivery.of(message);
+  const current = room.history.find(message.id) ?? message;
+  const { status, subject } = room.delivery.of(current);
   const named = (site: SiteStatus) => ({ ...site, name: client.directory.siteName(site.domain) });
   const own = named({ domain: client.account.roomDomain, state: "stored", waitSeconds: 0 });
   const others = status?.sites.map(named).sort((a, b) => compareNames(a.name, b.name)) ?? [];
@@ -111,7 +121,10 @@ export function DeliveryDialog({ room, message }: Props) {
   return (
     <Dialog title={t.deliveryStatus}>
       <div class="stack">
-        <blockquote class="grow">{summaryOf(message)}</blockquote>
+        <blockquote class="grow">
+          {subject === "reaction" && <b>{t.ownReaction} · </b>}
+          {summaryOf(current) || t.deleted}
+        </blockquote>
         <p role="status">
           <b>{!status || status.partial ? t.awaitingSites : t.storedOn(stored, sites.length)}</b>
           {room.state !== "ready" && <small>{t.statusOffline}</small>}

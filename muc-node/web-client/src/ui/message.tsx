@@ -1,6 +1,5 @@
 // One message, with its reactions and the actions on it.
-import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { href } from "../browser/route";
 import { ACKNOWLEDGEMENT } from "../state/acknowledgements";
 import { labelOf } from "../state/people";
@@ -8,8 +7,7 @@ import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { foldCase } from "../text/words";
-import { formatMoment, formatTime, formatTimeOn, spoilerLabel, summaryOf } from "../text/format";
-import { ACTION } from "../text/prose";
+import { formatMoment, formatTime, formatTimeOn, summaryOf } from "../text/format";
 import { isPage } from "../xmpp/entry";
 import { Acknowledgements } from "./acknowledgement";
 import { AlertCard, useAlertsOf } from "./alerts";
@@ -22,51 +20,27 @@ import { DeleteMessage } from "./dialogs/room-actions";
 import { FileCard } from "./file";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
+import { MessageText } from "./message-text";
 import { PersonName } from "./person-name";
-import { StyledText } from "./styled";
+import { PendingEdit } from "./unsent";
 import { EndedLabel, UrgentLabel } from "./urgent";
 
 const QUICK_REACTIONS = ["👍", "✅", "🎉"];
 
-/** A correction that stands in for its original lacks that message's id and reactions. */
-const isAcknowledgeable = (message: Message) => isPage(message) && message.stored && message.kind === "text";
+const isAcknowledgeable = (message: Message) => isPage(message) && message.stored;
 
-interface TextProps {
-  message: Message;
-  room?: Room;
-  tabIndex?: number;
-  /** The files, which a spoiler hides too. */
-  children?: ComponentChildren;
+function occupantOf(room: Room, { nick, author }: Message) {
+  const holder = room.occupancy.occupants.get(nick);
+  return holder?.id === author ? holder : undefined;
 }
 
-export function MessageText({ message, room, tabIndex, children }: TextProps) {
-  const { removal, text, nick, mentioned, unstyled, spoiler } = message;
-  const { name } = useShell().client.directory.person(message.jid, nick);
-  const action = text.startsWith(ACTION) && { prefix: `* ${name} `, text: text.slice(ACTION.length) };
-  if (removal) return <p class="removed">{removal.moderated ? t.moderated(removal.reason) : t.deleted}</p>;
-  const content = (
-    <>
-      {text && (
-        <StyledText
-          text={text}
-          {...action}
-          mentions={mentioned}
-          siteOf={(mention) => room?.mentions.tagOfNamesake(mention)}
-          unstyled={unstyled}
-          tabIndex={tabIndex}
-        />
-      )}
-      {(message.versions.length > 1 || message.kind === "correction") && <small>{t.edited}</small>}
-      {children}
-    </>
-  );
-  if (spoiler === undefined) return content;
-  return (
-    <details class="spoiler">
-      <summary tabIndex={tabIndex}>{spoilerLabel(spoiler)}</summary>
-      {content}
-    </details>
-  );
+/** What a message's row shows of the room's state. A row that shows more of it follows each change of the room. */
+export function inputsOf(room: Room, message: Message) {
+  const { files, scope, urgent, mentioned } = message;
+  const isPending = room.outbox.editOf(message) ?? room.delivery.of(message).mark;
+  const followsRoom = files || scope || urgent || isPending || (mentioned?.length && room.isShared);
+  const roomFacts = [room.state, room.ownId, room.nick, room.isModerator, room.isShared];
+  return [message, occupantOf(room, message)?.avatar, followsRoom ? room.context.revision : 0, ...roomFacts];
 }
 
 function AddReaction({ room, message, tabIndex }: { room: Room; message: Message; tabIndex?: number }) {
@@ -113,12 +87,18 @@ interface ActionProps {
 
 function Actions({ room, message, onIntent }: ActionProps) {
   const { showDialog } = useShell();
+  const ref = useRef<HTMLDivElement>(null);
   const isOwn = room.isOwn(message);
   const markUnread = () =>
     void room.unread.markUnread(message.id).catch((error: unknown) => room.context.report(error, room.jid));
+  const confirmDeletion = () => {
+    // The buttons may be gone when the dialog returns the focus.
+    ref.current?.closest("article")?.focus({ preventScroll: true });
+    showDialog(<DeleteMessage room={room} message={message} />);
+  };
   return (
     // Safari does not focus a clicked button, so the default would take the focus from the message.
-    <div class="actions" onMouseDown={(event) => event.preventDefault()}>
+    <div ref={ref} class="actions" onMouseDown={(event) => event.preventDefault()}>
       {QUICK_REACTIONS.map((emoji) => (
         <button
           key={emoji}
@@ -142,34 +122,28 @@ function Actions({ room, message, onIntent }: ActionProps) {
         />
       )}
       {isOwn && <IconButton icon="edit" label={t.edit} onClick={() => onIntent({ kind: "edit", message })} />}
-      {(isOwn || room.isModerator) && (
-        <IconButton
-          icon="trash"
-          label={t.delete}
-          onClick={() => showDialog(<DeleteMessage room={room} message={message} />)}
-        />
-      )}
+      {(isOwn || room.isModerator) && <IconButton icon="trash" label={t.delete} onClick={confirmDeletion} />}
     </div>
   );
 }
 
 interface Props extends ActionProps {
-  /** The message to which this one replies, if it is loaded. */
-  original?: Message;
   grouped: boolean;
   late: boolean;
   linked: boolean;
 }
 
-export function RoomMessage({ room, message, original, grouped, late, linked, onIntent }: Props) {
+export function RoomMessage({ room, message, grouped, late, linked, onIntent }: Props) {
   const { client, showDialog } = useShell();
   const [hovered, setHovered] = useState(false);
   const [focused, setFocused] = useState(false);
-  const { id, nick, at, writtenAt = at, reply } = message;
-  const holder = room.occupancy.occupants.get(nick);
-  const occupant = holder?.id === message.author ? holder : undefined;
+  const { id, nick, at, writtenAt = at, reply, quoted } = message;
+  const occupant = occupantOf(room, message);
   const person = room.authorOf(message);
-  const profile = <Person room={room} person={occupant ?? { id: message.author, nick, jid: person.jid }} />;
+  const showProfile = () =>
+    showDialog(
+      <Person room={room} person={occupantOf(room, message) ?? { id: message.author, nick, jid: person.jid }} />,
+    );
   // The header of a conversation already names the site, unless that is all that tells its two people apart.
   const omitsSite =
     room.partner &&
@@ -180,8 +154,15 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
   const { list, ref } = useAlertsOf(room, message);
   const isUrgent = message.isCard ? !!list?.listing.paging : isPage(message) && !list?.hasEnded;
   const emphasis = isUrgent ? "urgent" : !message.urgent && room.notifier.weigh(message) === "mention" && "mention";
+  const marks = (
+    <>
+      <PendingEdit room={room} message={message} tabIndex={tabIndex} />
+      <DeliveryMark room={room} message={message} tabIndex={tabIndex} />
+    </>
+  );
+  const isCard = list && message.isCard;
   const text = (
-    <MessageText message={message} room={room} tabIndex={tabIndex}>
+    <MessageText message={message} room={room} tabIndex={tabIndex} linked={linked} marks={!isCard && marks}>
       {message.files?.map((file) => (
         <FileCard key={file.id} room={room} file={file} tabIndex={tabIndex} />
       ))}
@@ -206,7 +187,7 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
       {!grouped && <Avatar name={person.name} seed={person.jid} jid={`${room.jid}/${nick}`} hash={occupant?.avatar} />}
       <header>
         {!grouped && !room.partner ? (
-          <button class="plain" tabIndex={tabIndex} onClick={() => showDialog(profile)}>
+          <button class="plain" tabIndex={tabIndex} onClick={showProfile}>
             {author}
           </button>
         ) : (
@@ -226,18 +207,18 @@ export function RoomMessage({ room, message, original, grouped, late, linked, on
       {reply && (
         <a class="quote" tabIndex={tabIndex} href={href({ room: room.jid, message: reply.id })}>
           <Icon name="reply" />
-          {original && <bdi>{labelOf(room.authorOf(original))}</bdi>}
-          <span class="grow">{original ? summaryOf(original) || t.deleted : t.earlierMessage}</span>
+          {quoted && <bdi>{labelOf(room.authorOf(quoted))}</bdi>}
+          <span class="grow">{quoted ? summaryOf(quoted) || t.deleted : t.earlierMessage}</span>
         </a>
       )}
-      {list && message.isCard ? (
+      {isCard ? (
         <AlertCard list={list} tabIndex={tabIndex}>
           {text}
         </AlertCard>
       ) : (
         text
       )}
-      {room.isOwn(message) && <DeliveryMark room={room} message={message} tabIndex={tabIndex} />}
+      {isCard && marks}
       {isAcknowledgeable(message) && <Acknowledgements room={room} message={message} tabIndex={tabIndex} />}
       <Reactions room={room} message={message} tabIndex={tabIndex} />
       {(hovered || focused) && !message.removal && <Actions room={room} message={message} onIntent={onIntent} />}

@@ -15,7 +15,7 @@ import { useFollowedPeople } from "./follow-people";
 import { Header } from "./header";
 import { useShell } from "./hooks";
 import { IconButton } from "./icon";
-import { MessageText } from "./message";
+import { MessageText } from "./message-text";
 
 export function PrivateView({ chat, room }: { chat: PrivateChat; room?: Room }) {
   const { privateChats } = useShell().client;

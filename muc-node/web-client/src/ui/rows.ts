@@ -3,7 +3,10 @@ import type { Message } from "../state/transcript";
 import { isSameDay } from "../text/format";
 import { isEvent } from "../xmpp/entry";
 
+/** A heading covers messages within this time of its own. */
 const GROUP_INTERVAL_MS = 5 * 60_000;
+/** With this many short messages under a heading, a phone's screen still shows one. */
+const MAX_GROUP_MESSAGES = 10;
 
 export interface Row {
   message: Message;
@@ -20,15 +23,20 @@ export interface Row {
 
 const writtenAt = (message: Message) => message.writtenAt ?? message.at;
 
-function continues(previous: Message, message: Message) {
+/** `group` has the messages under the last heading. */
+function continues(group: Message[], message: Message) {
+  const [first] = group;
+  const previous = group.at(-1);
+  if (!first || !previous) return false;
   if (previous.kind !== "text" || isEvent(previous) || message.reply) return false;
   if ([previous, message].some(({ urgent, scope }) => urgent || scope)) return false;
-  // The heading makes room for the actions, which would cover a file's buttons.
-  if (previous.files || message.files) return false;
+  // A caption and each of its files travel as separate messages, and appear as one.
+  const isAttachment = !!message.files && !message.text;
+  if (!isAttachment && (previous.files || message.files || group.length >= MAX_GROUP_MESSAGES)) return false;
   return (
     previous.author === message.author &&
     previous.nick === message.nick &&
-    Math.abs(writtenAt(message) - writtenAt(previous)) < GROUP_INTERVAL_MS &&
+    Math.abs(writtenAt(message) - writtenAt(isAttachment ? previous : first)) < GROUP_INTERVAL_MS &&
     isSameDay(writtenAt(previous), writtenAt(message))
   );
 }
@@ -39,6 +47,7 @@ function continues(previous: Message, message: Message) {
  */
 export function arrange(messages: readonly Message[]) {
   const rows: Row[] = [];
+  let group: Message[] = [];
   let isHistory = true;
   /** Messages from this site can appear between those of a backlog. A notice ends it. */
   let backlog: { first: Row; lastArrival: number } | undefined;
@@ -54,7 +63,9 @@ export function arrange(messages: readonly Message[]) {
       backlog = { first: backlog?.first ?? row, lastArrival: message.at };
       backlog.first.backlog = (backlog.first.backlog ?? 0) + 1;
     }
-    row.grouped = !startsDay && !row.backlog && previous.late === late && continues(previous.message, message);
+    row.grouped = !startsDay && !row.backlog && previous.late === late && continues(group, message);
+    if (row.grouped) group.push(message);
+    else group = [message];
     rows.push(row);
   }
   return rows;

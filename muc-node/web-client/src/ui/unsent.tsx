@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import type { Pending } from "../state/outbox";
 import type { Room } from "../state/room";
+import type { Message } from "../state/transcript";
 import type { Upload } from "../state/uploads";
 import { t } from "../text/catalogue";
 import { describe, formatSize, summaryOf } from "../text/format";
@@ -28,19 +29,39 @@ const keepingFocus = (action: () => void) => (event: Event) => {
   action();
 };
 
+const progressOf = ({ state }: Room) => (state === "ready" ? t.sending : state === "refused" ? t.notSent : t.queued);
+
+/** An edit appears in its message. One that the room has refused gets a row, which has the reason. */
+const isInPlace = (room: Room, { draft, held }: Pending) => !held && !!draft.edits && room.history.has(draft.edits);
+
+export function PendingEdit({ room, message, tabIndex }: { room: Room; message: Message; tabIndex: number }) {
+  const item = room.outbox.editOf(message);
+  if (!item) return null;
+  return (
+    <small class="pending">
+      {item.held ? t.notSent : progressOf(room)}
+      {room.state !== "ready" && (
+        <button tabIndex={tabIndex} onClick={() => room.outbox.remove(item.id)}>
+          {t.discard}
+        </button>
+      )}
+    </small>
+  );
+}
+
 function PendingMessage({ room, draft, problem, onRetry, discard, children }: Props) {
-  const { nick, state, partner, info, context } = room;
+  const { nick, partner, info, context } = room;
   const { jid, name } = room.authorOf({ nick, jid: partner || info?.showsAddresses ? context.account.jid : "" });
-  const progress = state === "ready" ? t.sending : state === "refused" ? t.notSent : t.queued;
   return (
     <div class="message pending">
       <Avatar name={name} seed={jid} />
       <header>
         <bdi class="author">{name}</bdi>
         {draft.urgent && <UrgentLabel />}
-        {problem ? <button onClick={keepingFocus(onRetry)}>{t.sendAgain}</button> : <small>{progress}</small>}
+        {problem ? <button onClick={keepingFocus(onRetry)}>{t.sendAgain}</button> : <small>{progressOf(room)}</small>}
         {discard && <button onClick={keepingFocus(discard.run)}>{discard.label}</button>}
       </header>
+      {draft.edits && <small>{t.editing}</small>}
       {draft.text && <StyledText text={draft.text} />}
       {children}
       {!!problem && (
@@ -111,9 +132,11 @@ export function UnsentItem({ room, item }: { room: Room; item: Pending }) {
 export function Unsent({ room }: { room: Room }) {
   return (
     <>
-      {room.outbox.noticeable.map((item) => (
-        <UnsentItem key={item.id} room={room} item={item} />
-      ))}
+      {room.outbox.noticeable
+        .filter((item) => !isInPlace(room, item))
+        .map((item) => (
+          <UnsentItem key={item.id} room={room} item={item} />
+        ))}
       {room.uploads.items.map((item) => (
         <PendingUpload key={item} room={room} item={item} />
       ))}
