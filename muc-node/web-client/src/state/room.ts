@@ -380,7 +380,8 @@ export class Room {
     this.history.receive(entry);
     if (this.inbox.receive(entry)) this.#needsRecount = true;
     this.alerts.receive(entry);
-    if (entry.kind === "notice" && this.info) void this.refreshSites();
+    if (entry.kind === "notice" && (this.info || entry.facts?.some(({ sites }) => sites.length > 0)))
+      void this.refreshSites();
     if (entry.kind === "retraction" && this.unread.count > 0) this.#needsRecount = true;
     this.notifier.announce(entry);
   }
