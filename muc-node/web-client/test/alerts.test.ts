@@ -41,8 +41,8 @@ async function pagedRoom(states = ["paging"], backend = memory()) {
 
 test("an alert stays urgent although its room is read, until a colleague acknowledges it", async () => {
   const { link, client, room, states } = await pagedRoom();
-  room.unread.markRead(room.history.entries);
-  await room.clearInbox();
+  room.unread.markAllRead();
+  room.clearInbox();
   assert.deepEqual([client.urgentCount, client.inboxCount, room.notifier.isSettled("1")], [1, 0, false]);
   states[0] = "acknowledged";
   link.deliver(groupchat("2", "bob", element("acknowledged")));

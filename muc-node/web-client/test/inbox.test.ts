@@ -32,7 +32,7 @@ async function afterSkipping() {
     const items = knownIn(query).map((id) => item(id, Number(id) <= after));
     return `<unread count='${Math.max(0, 3 - after)}'>${items.join("")}</unread>`;
   };
-  room.unread.markRead(room.history.entries);
+  room.unread.markAllRead();
   room.unread.publish();
   assert.deepEqual([room.unread.count, pending(room)], [0, ["1", "2"]]);
   return joined;

@@ -62,7 +62,7 @@ test("a correction that adds a mention counts once, and can be read", async () =
     groupchat("3", "bob", correction + mention("id='me' repeated='true'")),
   );
   assert.equal(room.unread.mentions, 1);
-  room.unread.markRead(room.history.entries);
+  room.unread.markAllRead();
   assert.equal(room.unread.position, "2");
 });
 

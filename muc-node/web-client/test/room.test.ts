@@ -177,7 +177,7 @@ test("the read position is the newest message, and not an amendment", async () =
     reaction("3"),
     groupchat("4", "bob", `<body>ho</body><replace xmlns='${ns.CORRECT}' id='sent-2'/>`),
   );
-  room.unread.markRead(room.history.entries);
+  room.unread.markAllRead();
   assert.deepEqual([room.unread.position, room.unread.count], ["2", 0]);
 });
 
@@ -187,7 +187,7 @@ test("reading does not move another device's position backwards", async () => {
   for (const position of ["2", "not-yet-received"]) {
     link.deliver(readElsewhere(position));
     await settle();
-    room.unread.markRead(room.history.entries);
+    room.unread.markAllRead();
     assert.equal(room.unread.position, position);
   }
 });

@@ -104,6 +104,11 @@ export class History {
     return this.find(id) ?? buildTranscript((await read()).entries)[0];
   }
 
+  /** Returns the id of the message before this one, loaded or not. */
+  async idBefore(id: string) {
+    return (await this.read({ before: id }, 1)).entries[0]?.id;
+  }
+
   has(id: string) {
     return this.#entries.some((entry) => entry.id === id);
   }

@@ -94,23 +94,21 @@ export class Inbox {
   }
 
   /** Applies the counts that checked `known`. */
-  update(counts: Count[], known: string[], position: "current" | "moved" = "current") {
+  update(counts: Count[], known: string[]) {
     const listed = counts.flatMap(({ items }) => items);
     this.#items = this.#items.filter(({ id }) => !known.includes(id) || listed.some((item) => item.id === id));
     for (const id of counts.flatMap(({ gone }) => gone)) this.#remove(id);
     for (const found of listed) {
       const item: Item = this.#find(found.id) ?? { ...found };
       if (!this.#items.includes(item)) this.#items.push(item);
-      item.read = found.read || position === "moved";
+      item.read = found.read;
       item.at = found.at;
       item.urgent = found.urgent;
       item.requested = false;
       this.#setVersion(item, found.version || this.unseen.get(item.id) || item.version);
     }
-    if (position === "current") {
-      const surplus = counts.map(({ mentions, items }) => mentions - items.filter(({ read }) => !read).length);
-      this.unlisted = Math.max(0, this.room.unread.scanned?.unlisted ?? 0, ...surplus);
-    }
+    const surplus = counts.map(({ mentions, items }) => mentions - items.filter(({ read }) => !read).length);
+    this.unlisted = Math.max(0, this.room.unread.scanned?.unlisted ?? 0, ...surplus);
     this.#items.sort((a, b) => a.at - b.at);
     this.#prune();
   }
@@ -121,11 +119,6 @@ export class Inbox {
     this.unseen = new Map([...kept, ...[...this.unseen].filter(([id]) => !base.unseen.has(id))]);
     this.seen = new Set([...stored.seen, ...[...this.seen].filter((id) => !base.seen.has(id))]);
     for (const id of this.seen) this.unseen.delete(id);
-  }
-
-  /** Handles a move of the read position to the end of the log. */
-  passAll() {
-    this.pass();
   }
 
   /** Handles a move of the read position past these messages, or to the end of the log. */

@@ -180,13 +180,10 @@ export class Room {
   }
 
   /** Other messages stay unread, except where only the read position can clear the inbox. */
-  async clearInbox() {
-    const { history, inbox, unread } = this;
+  clearInbox() {
+    const { inbox, unread } = this;
     const { pending } = inbox;
-    if (this.partner || inbox.unlisted > 0) {
-      if (!history.atEnd) await history.loadLatest();
-      unread.markRead(history.entries);
-    }
+    if (this.partner || inbox.unlisted > 0) unread.markAllRead();
     for (const { id } of pending) inbox.see(id);
   }
 
@@ -375,7 +372,7 @@ export class Room {
       this.history.atEnd = false;
       return;
     }
-    if (!this.unread.receive(entry.id, this.notifier.weigh(entry))) return;
+    if (!this.unread.receive(entry.id, this.notifier.weigh(entry), entry.kind)) return;
     if (followsRecovery(entry) && this.occupancy.archived) this.history.clear();
     this.history.receive(entry);
     if (this.inbox.receive(entry)) this.#needsRecount = true;
