@@ -9,7 +9,7 @@ import { runCommand } from "../src/ui/slash-commands";
 import { attr, xml } from "../src/xmpp/stanza";
 import { inRoom, ROOM, settle } from "./support";
 
-Object.assign(globalThis, { document: {}, location: {} });
+Object.assign(globalThis, { document: {}, location: {}, history: {} });
 
 const LOCAL = { id: "local", nick: "Sam", jid: "sam@example", role: "participant" };
 const REMOTE = { id: "remote", nick: "Bosun", jid: "sam@ship", role: "participant" };
@@ -31,7 +31,7 @@ async function among(people: (typeof LOCAL)[]) {
     runCommand(name, { client, room, rest, showDialog: () => assert.fail() }).then(() => settle());
   const choose = (name: string, jid = REMOTE.jid) =>
     room.mentions.choose({ jid, name, site: "RV Aurora" }, [{ jid: LOCAL.jid, name: "Sam", site: "" }]);
-  return { client, room, actions, run, choose };
+  return { client, link, room, actions, run, choose };
 }
 
 test("a command acts on the person chosen in completion", async () => {
@@ -104,4 +104,27 @@ test("the card changes the role of its person, and not of the nickname's next ho
   assert.deepEqual(actions, ["Bosun moderator", "Bosun none"]);
   people.pop();
   await assert.rejects(submit, { message: t.absent("Sam (ship)") });
+});
+
+test("/msg finds a person whom completion offers, but rights need an address", async (context) => {
+  const carol = { id: "carol", nick: "Carol Diaz", jid: "cd@example", role: "" };
+  const people = [carol];
+  const { client, link, room, run } = await among(people);
+  room.info = { showsAddresses: true } as typeof room.info;
+  const sent: string[] = [];
+  context.mock.method(client, "startConversation", async (jid: string) => ({
+    jid,
+    send: ({ text }: { text: string }) => sent.push(`${jid} ${text}`),
+  }));
+  for (const name of ["cd", "carol", "@Carol", "carol diaz"]) await run("msg", `${name} Lunch?`);
+  assert.deepEqual(sent, Array(4).fill("cd@example Lunch?"));
+  await assert.rejects(run("msg", "car Lunch?"), { message: t.nobodyNamed("car") });
+  await assert.rejects(run("owner", "carol"), { message: t.nobodyNamed("carol") });
+  people.push({ id: "other", nick: "Carol Wu", jid: "carol@example", role: "" });
+  await assert.rejects(run("msg", "carol Lunch?"), { message: t.ambiguousName("carol") });
+  people.pop();
+  const { respond } = link;
+  link.respond = (request) =>
+    request.is("people") ? "<people><person jid='carol@example'/></people>" : respond(request);
+  await assert.rejects(run("msg", "carol Lunch?"), { message: t.ambiguousName("carol") });
 });
