@@ -1,5 +1,5 @@
 // The slash commands of the message box. Each is a shortcut to something that a button also does.
-import { navigate } from "../browser/route";
+import { navigate, searchRoute } from "../browser/route";
 import { addressOf, invitePerson } from "../state/people";
 import type { Room } from "../state/room";
 import { endsMembership, findOccupant, findTarget } from "../state/target";
@@ -68,7 +68,7 @@ async function join({ client, rest }: Call) {
 
 async function msg(call: Call) {
   if (!call.rest) return call.showDialog(<NewConversation />);
-  const { jid, occupant, text } = await findTarget(call.room, call.rest);
+  const { jid, occupant, text } = await findTarget(call.room, call.rest, "anyone");
   if (occupant) return writePrivately(call.client, call.room, occupant, text);
   await openConversation(call.client, jid, text);
 }
@@ -114,7 +114,7 @@ const COMMANDS = new Map<string, (call: Call) => unknown>([
   ["register", ({ showDialog, room }) => showDialog(<ReserveName room={room} />)],
   ["retract", retract],
   ["revoke", setAffiliation("none")],
-  ["search", ({ room, rest }) => navigate({ page: "search", within: room.jid, text: rest })],
+  ["search", ({ room, rest }) => navigate(searchRoute({ within: room.jid, text: rest }))],
   ["subject", topic],
   ["topic", topic],
   ["voice", setRole("participant")],
