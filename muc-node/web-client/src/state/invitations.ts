@@ -65,8 +65,8 @@ export class Invitations {
 
   decline({ room, inviter }: Invitation) {
     const { link } = this.context;
-    const details = xml("x", { xmlns: ns.MUC_USER }, xml("decline", { to: inviter }));
-    if (inviter) link.send(xml("message", { to: room }, details));
+    const details = xml("x", { xmlns: ns.MUC_USER }, xml("decline", { to: inviter || undefined }));
+    link.send(xml("message", { to: room }, details));
     retractItem(link, ns.BOOKMARKS, room).catch(ignoreFailure);
     this.remove(room);
   }
