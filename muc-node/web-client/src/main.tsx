@@ -6,7 +6,7 @@ import { language, loadTranslation } from "./browser/language";
 import { hasPush, keepSubscribed } from "./browser/notification-status";
 import { closeSeenNotifications, notify } from "./browser/notifications";
 import { followTaps, registerWorker } from "./browser/service-worker";
-import { identify, openStores, stayConnected } from "./browser/session";
+import { identify, isLeaving, openStores, stayConnected } from "./browser/session";
 import { Client } from "./state/client";
 import { t } from "./text/catalogue";
 import { App } from "./ui/app";
@@ -51,8 +51,9 @@ async function start() {
     if (event.persisted) location.reload();
   });
   addEventListener("beforeunload", (event) => {
-    if (client.sortedRooms.some((room) => room.outbox.unsaved.size + room.uploads.items.length > 0))
-      event.preventDefault();
+    // A draft must not keep open the page of a session that has ended.
+    const losesDraft = client.drafts.hasUnsaved && !isLeaving();
+    if (losesDraft || client.sortedRooms.some((room) => room.outbox.unsaved.size > 0)) event.preventDefault();
   });
   registerWorker(language).catch(console.warn);
   // After a login, the user may close the tab before the first tick.

@@ -23,6 +23,7 @@ interface Session {
 }
 
 let leaving = false;
+export const isLeaving = () => leaving;
 
 const sleep = (ms: number) => new Promise<undefined>((resolve) => setTimeout(resolve, ms));
 

@@ -16,7 +16,7 @@ interface Box {
   /** The changed text of each message whose edit is neither saved nor cancelled. */
   edits?: Record<string, string>;
   /** The files that are chosen or being uploaded. Only the page has their content. */
-  files?: { name: string; caption?: Pick<Draft, "text" | "reply" | "urgent"> }[];
+  files?: { name: string; caption?: Draft }[];
   /** The names of the files that a reload has dropped, until the user has seen them. */
   lostFiles?: string[];
 }

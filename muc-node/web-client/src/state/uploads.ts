@@ -19,6 +19,7 @@ export interface Upload {
 }
 
 interface Destination {
+  readonly jid: string;
   readonly state: string;
   send(draft: Draft): void;
 }
@@ -44,13 +45,16 @@ export class Uploads {
       else if (this.chosen.length >= MAX_CHOSEN_FILES) problems.add(t.tooManyFiles(MAX_CHOSEN_FILES));
       else this.chosen.push(file);
     }
-    this.context.changed();
+    const { drafts } = this.context;
+    const isStillLost = (name: string) => !this.chosen.some((file) => displayName(file.name) === name);
+    drafts.update(this.room.jid, { lostFiles: drafts.get(this.room.jid).lostFiles?.filter(isStillLost) });
+    this.#changed();
     return [...problems].slice(0, MAX_CHOSEN_FILES).join(" ");
   }
 
   remove(file: File) {
     this.chosen = this.chosen.filter((other) => other !== file);
-    this.context.changed();
+    this.#changed();
   }
 
   /** Sends the chosen files. The caption waits for the first. */
@@ -112,6 +116,15 @@ export class Uploads {
 
   #advance() {
     this.flush();
+    this.#changed();
+  }
+
+  /** Notes what a reload would drop. */
+  #changed() {
+    const files = [...this.items, ...this.chosen.map((file) => ({ file, draft: undefined }))];
+    this.context.drafts.update(this.room.jid, {
+      files: files.map(({ file, draft }) => ({ name: displayName(file.name), caption: draft })),
+    });
     this.context.changed();
   }
 }

@@ -1,18 +1,19 @@
 // The message box, with completion of names, commands and emoji.
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import type { Target } from "../state/drafts";
 import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
-import { DRAFT_PREFIX } from "../state/store";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { parseCommand } from "../text/commands";
-import { summaryOf } from "../text/format";
+import { formatNames, summaryOf } from "../text/format";
 import { Attach, ChosenFile } from "./attach";
 import { EveryoneLabel, PersonLabel, useChoices } from "./choices";
 import { complete, finishedShortCode, MAX_SUGGESTIONS, partialOf, usePeople } from "./completion";
 import { Problem } from "./controls";
 import { EmojiButton } from "./dialogs/emoji-picker";
 import { useFittedHeight } from "./fitted-height";
+import { FormatBar, handleFormatKey } from "./formatting";
 import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { runCommand } from "./slash-commands";
@@ -21,9 +22,6 @@ import { UrgentLabel } from "./urgent";
 
 /** Even after XML escaping, this fits into the node's default limit for a stanza. */
 const MAX_MESSAGE_CHARACTERS = 50_000;
-
-/** Keeps drafts across a change of room, also on a site that allows no storage. */
-const drafts = new Map<string, string>();
 
 export interface Intent {
   kind: "reply" | "edit";
@@ -37,8 +35,12 @@ interface Props {
   blocked?: string;
   /** The room whose people and commands are available. */
   room?: Room;
-  intent?: Intent;
-  onIntentDone?: () => void;
+  target?: Target;
+  /** The target's message, if it is available. */
+  message?: Message;
+  /** Why it is not. */
+  absence?: string;
+  onTargetDone?: () => void;
   onEditLast?: () => void;
   onType?: (text: string) => void;
   onSend: (text: string, urgent: boolean) => void;
@@ -46,33 +48,43 @@ interface Props {
 
 const hasTouchKeyboard = () => matchMedia("(pointer: coarse)").matches;
 
-export function Composer({ draftKey, label, blocked, room, intent, onIntentDone, onEditLast, onType, onSend }: Props) {
+export function Composer(props: Props) {
+  const { draftKey, label, blocked, room, target, message, absence, onTargetDone, onEditLast, onType, onSend } = props;
   const { client, showDialog } = useShell();
   const ref = useRef<HTMLTextAreaElement>(null);
-  const storeKey = DRAFT_PREFIX + draftKey;
-  const [draft, setDraft] = useState(() => drafts.get(draftKey) ?? client.tabStore.get<string>(storeKey) ?? "");
-  const [edit, setEdit] = useState<{ intent: Intent; text: string }>();
+  const draft = client.drafts.get(draftKey);
+  const [, setRevision] = useState(0);
+  const save = (change: typeof draft) => {
+    client.drafts.update(draftKey, change);
+    setRevision((revision) => revision + 1);
+  };
   /** The `@name`, `/command` or `:emoji` that ends at the caret. */
   const [partial, setPartial] = useState<string>();
   const [problem, setProblem] = useState<unknown>();
-  const [markedUrgent, setMarkedUrgent] = useState(false);
+  const [showsFormats, setShowsFormats] = useState(false);
+  const isEditing = target?.kind === "edit";
   // A correction must travel as fast as its original.
-  const urgent = !!room?.maySendUrgent && (intent?.kind === "edit" ? !!intent.message.urgent : markedUrgent);
-  const text = intent?.kind !== "edit" ? draft : edit?.intent === intent ? edit.text : intent.message.text;
+  const urgent = !!(isEditing ? message?.urgent : draft.urgent) && !!room?.maySendUrgent;
+  const text = (isEditing ? (draft.edits?.[target.id] ?? (message && room?.textOf(message))) : draft.text) ?? "";
 
+  const restored = useRef(target);
   useLayoutEffect(() => {
-    if (intent || !hasTouchKeyboard()) ref.current?.focus();
-  }, [intent]);
+    // On a phone, opening a room must not bring up the keyboard.
+    if (!hasTouchKeyboard() || (target && target !== restored.current)) ref.current?.focus();
+  }, [target]);
   useFittedHeight(ref, text);
 
   const update = (value: string, caret = 0) => {
     setPartial(partialOf(value.slice(0, caret)));
     setProblem(undefined);
     onType?.(value.startsWith("/") ? "" : value);
-    if (intent?.kind === "edit") return setEdit({ intent, text: value });
-    setDraft(value);
-    drafts.set(draftKey, value);
-    client.tabStore.set(storeKey, value);
+    save(isEditing ? { edits: { ...draft.edits, [target.id]: value } } : { text: value });
+  };
+  const endTarget = () => {
+    if (isEditing)
+      save({ edits: Object.fromEntries(Object.entries(draft.edits ?? {}).filter(([id]) => id !== target.id)) });
+    onTargetDone?.();
+    ref.current?.focus();
   };
   const insert = (addition: string, replacedLength = 0) => {
     const field = ref.current;
@@ -108,8 +120,8 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
   const choices = useChoices([...names, ...others], ["Enter", "Tab"]);
 
   const { upload } = client.account;
-  const uploads = upload && intent?.kind !== "edit" ? room?.uploads : undefined;
-  const hasFiles = !!(intent?.kind === "edit" ? intent.message.files : uploads?.chosen)?.length;
+  const uploads = upload && !isEditing ? room?.uploads : undefined;
+  const hasFiles = !!(isEditing ? message?.files : uploads?.chosen)?.length;
   const choose = (files: File[]) => {
     setProblem(uploads?.choose(files));
     if (!hasTouchKeyboard()) ref.current?.focus();
@@ -119,13 +131,13 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
     if (!hasTouchKeyboard()) ref.current?.focus();
   };
 
-  const command = intent?.kind === "edit" ? undefined : parseCommand(text);
-  const canSubmit = !!command || (!blocked && (hasFiles || !!text.trim()));
+  const command = isEditing ? undefined : parseCommand(text);
+  const canSubmit = !!command || (!blocked && !(isEditing && !message) && (hasFiles || !!text.trim()));
   const execute = ({ name, rest }: { name: string; rest: string }) => {
     if (!room) return setProblem(t.unknownCommand(name));
     update("");
     runCommand(name, { client, showDialog, room, rest }).catch((error: unknown) => {
-      if (!drafts.get(draftKey)) update(text);
+      if (!client.drafts.get(draftKey).text) update(text);
       setProblem(error);
     });
   };
@@ -135,21 +147,25 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
     if (text.length > MAX_MESSAGE_CHARACTERS) return setProblem(t.tooLong(MAX_MESSAGE_CHARACTERS));
     if (command) return execute(command);
     onSend(text.trimEnd(), urgent);
-    if (intent?.kind !== "edit") setMarkedUrgent(false);
+    if (!isEditing) save({ urgent: false, lostFiles: [] });
     update("");
-    onIntentDone?.();
-    ref.current?.focus();
+    endTarget();
   };
   const toggleUrgent = () => {
-    setMarkedUrgent(!markedUrgent);
+    save({ urgent: !urgent });
+    ref.current?.focus();
+  };
+  const dismissLostFiles = () => {
+    save({ lostFiles: [] });
     ref.current?.focus();
   };
   const handleKey = (event: KeyboardEvent) => {
     if (event.altKey || choices.handleKey(event)) return;
     setPartial(undefined);
+    if (handleFormatKey(event)) return;
     if (event.key === "Enter" && !event.shiftKey && !hasTouchKeyboard()) submit(event);
-    else if (event.key === "Escape" && !choices.list) onIntentDone?.();
-    else if (event.key === "ArrowUp" && !text && !hasFiles) {
+    else if (event.key === "Escape" && !choices.list) endTarget();
+    else if (event.key === "ArrowUp" && !text && !hasFiles && !target) {
       event.preventDefault();
       onEditLast?.();
     }
@@ -164,11 +180,17 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
           {blocked}
         </p>
       )}
-      {intent && (
+      {!!draft.lostFiles?.length && (
+        <p class="intent lost" role="alert">
+          <span>{t.filesLost(formatNames(draft.lostFiles))}</span>
+          <IconButton icon="close" label={t.close} onClick={dismissLostFiles} />
+        </p>
+      )}
+      {target && (
         <p class="intent">
-          <b>{intent.kind === "edit" ? t.editing : room && t.replyingTo(labelOf(room.authorOf(intent.message)))}</b>
-          <span class="grow">{summaryOf(intent.message)}</span>
-          <IconButton icon="close" label={t.cancel} onClick={() => onIntentDone?.()} />
+          <b>{isEditing ? t.editing : room && t.replyingTo(labelOf(room.authorOf(message ?? target)))}</b>
+          <span class="grow">{message ? summaryOf(message) : absence}</span>
+          <IconButton icon="close" label={t.cancel} onClick={endTarget} />
         </p>
       )}
       {urgent && (
@@ -184,6 +206,7 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
           ))}
         </div>
       )}
+      {showsFormats && <FormatBar field={ref} />}
       <div class="field">
         <textarea
           ref={ref}
@@ -200,17 +223,14 @@ export function Composer({ draftKey, label, blocked, room, intent, onIntentDone,
         {/* A tap must not take the focus, which would close a phone's keyboard and move the buttons. */}
         <div class="tools" onMouseDown={(event) => event.preventDefault()}>
           {upload && uploads && !blocked && <Attach maxBytes={upload.maxBytes} onChoose={choose} />}
-          {room?.maySendUrgent && intent?.kind !== "edit" && (
-            <button
-              type="button"
-              class="icon"
-              aria-label={t.markUrgent}
-              title={t.markUrgent}
-              aria-pressed={urgent}
-              onClick={toggleUrgent}
-            >
-              <Icon name="urgent" />
-            </button>
+          <IconButton
+            icon="format"
+            label={t.formatting}
+            pressed={showsFormats}
+            onClick={() => setShowsFormats(!showsFormats)}
+          />
+          {room?.maySendUrgent && !isEditing && (
+            <IconButton icon="urgent" label={t.markUrgent} pressed={urgent} onClick={toggleUrgent} />
           )}
           <EmojiButton label={t.insertEmoji} onPick={insert} />
           <button class="icon primary" aria-label={t.send} disabled={!canSubmit}>

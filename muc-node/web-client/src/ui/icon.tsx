@@ -59,7 +59,15 @@ interface ButtonProps {
 
 export function IconButton({ icon, label, pressed, onClick }: ButtonProps) {
   return (
-    <button type="button" class="icon" aria-label={label} title={label} aria-pressed={pressed} onClick={onClick}>
+    <button
+      type="button"
+      class="icon"
+      data-icon={icon}
+      aria-label={label}
+      title={label}
+      aria-pressed={pressed}
+      onClick={onClick}
+    >
       <Icon name={icon} />
     </button>
   );
