@@ -19,18 +19,24 @@ function archives(matches: string[], span: number) {
     for (let time = start; time < end; time++) {
       if (matches[time] !== room) continue;
       link.deliver(`<message from='${room}'><result xmlns='${ns.MAM}' queryid='${attr(query, "queryid")}'><forwarded>
-        <delay xmlns='${ns.DELAY}' stamp='${new Date(time + 1).toISOString()}'/><message/></forwarded></result></message>`);
+        <delay xmlns='${ns.DELAY}' stamp='${new Date(time + 1).toISOString()}'/><message from='${room}/Sam'>
+        <body>w</body><stanza-id xmlns='${ns.SID}' by='${room}' id='${time}'/></message></forwarded></result></message>`);
     }
     return parse(`<fin complete='${start === 0}'><set><first>${start}</first></set></fin>`);
   };
   return link;
 }
 
-test("a search returns each match once and newest first, despite empty pages and a room that refuses", () => {
+test("a search returns each match once and newest first, despite overlapping criteria, empty pages and a room that refuses", () => {
   const histories = fc.array(fc.constantFrom("a", "b", "c"), { maxLength: 60, size: "max" });
   return fc.assert(
     fc.asyncProperty(histories, fc.integer({ min: 1, max: 6 }), async (matches, span) => {
-      const search = new Search({ link: archives(matches, span), changed() {} }, ["a", "b", "c", "x"], { text: "w" });
+      const search = new Search(
+        { link: archives(matches, span), changed() {} },
+        ["a", "b", "c", "x"],
+        { text: "w" },
+        { text: "W" },
+      );
       while (search.hasMore) await search.loadMore();
       assert.deepEqual(
         search.results.map(({ room }) => room),

@@ -2,7 +2,7 @@
 import { cloneElement, type ComponentChild, isValidElement } from "preact";
 import { useLayoutEffect, useMemo, useState } from "preact/hooks";
 import { shortcutLetter } from "../browser/keyboard";
-import { currentRoute, href, navigate, type Route } from "../browser/route";
+import { currentRoute, hasSearch, href, navigate, type Route, searchRoute } from "../browser/route";
 import { type Client, sum } from "../state/client";
 import { t } from "../text/catalogue";
 import { formatTitle } from "../text/format";
@@ -53,11 +53,12 @@ function resolveRoute(client: Client) {
 function View({ client, route }: { client: Client; route: Route }) {
   const chat = client.privateChats.find(route.room, route.person);
   const room = client.rooms.get(route.room ?? "");
-  if (route.page === "search") return <SearchView route={route} />;
+  if (hasSearch(route) && !route.room) return null;
   if (route.page === "inbox") return <InboxView />;
   if (route.page === "notifications") return <NotificationsView />;
-  if (chat) return <PrivateView key={href(route)} chat={chat} room={room} />;
-  if (room && room.state !== "refused") return <RoomView key={room.jid} room={room} linked={route.message} />;
+  if (chat) return <PrivateView key={chat.room + chat.person} chat={chat} room={room} />;
+  if (room && room.state !== "refused")
+    return <RoomView key={room.jid} room={room} linked={route.message} besideSearch={hasSearch(route)} />;
   if (route.room) return <Entrance key={route.room} jid={route.room} room={room} />;
   return location.hash ? <Directory /> : null;
 }
@@ -82,7 +83,8 @@ export function App({ client }: { client: Client }) {
       showDialog(<Switcher />);
     } else if (shortcutLetter(event) === "f" && event.shiftKey && !dialog) {
       event.preventDefault();
-      navigate({ page: "search" });
+      navigate(searchRoute());
+      document.querySelector<HTMLElement>(".query input")?.focus();
     } else if (shortcutLetter(event) === "i" && !event.shiftKey && !dialog) {
       event.preventDefault();
       navigate({ page: "inbox" });
@@ -109,6 +111,7 @@ export function App({ client }: { client: Client }) {
         <Sidebar route={route} />
         <main>
           <View client={client} route={route} />
+          {hasSearch(route) && <SearchView route={route} />}
         </main>
       </div>
       {/* Preact skips an element that it has rendered before, but a dialog must follow the client's state too. */}

@@ -1,12 +1,11 @@
 // An open room: its header, transcript and message box.
 import { useEffect, useState } from "preact/hooks";
-import { navigate } from "../browser/route";
+import { currentRoute, navigate, searchRoute, withoutSearch } from "../browser/route";
 import { isRemote } from "../state/people";
 import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import type { Site } from "../xmpp/discovery";
 import { AlertPanel } from "./alerts";
-import { Composer, type Intent } from "./composer";
 import { ConversationDetails } from "./conversation-details";
 import { useDeliveryStatus } from "./delivery";
 import { Details } from "./details";
@@ -16,9 +15,9 @@ import { useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { OnCallFact, PagingWarning } from "./on-call";
 import { Report } from "./report";
+import { RoomComposer, useTarget } from "./room-composer";
 import { StyledLine } from "./styled";
 import { Transcript } from "./transcript";
-import { jumpToLatest } from "./scrolling";
 
 const SITES_INTERVAL_MS = 15_000;
 const HUB_RESPONSE_MS = 1000;
@@ -80,11 +79,13 @@ function ConversationFacts({ room }: { room: Room }) {
   );
 }
 
-export function RoomView({ room, linked }: { room: Room; linked?: string }) {
-  const [intent, setIntent] = useState<Intent>();
-  const [showsDetails, setShowsDetails] = useState(false);
+export function RoomView({ room, linked, besideSearch }: { room: Room; linked?: string; besideSearch: boolean }) {
+  const { target, onIntent } = useTarget(room);
+  const [wantsDetails, setWantsDetails] = useState(false);
+  // Both panels have the same place.
+  const showsDetails = wantsDetails && !besideSearch;
   const { blocklist } = useShell().client;
-  const { occupancy, typing, partner } = room;
+  const { partner } = room;
   const ready = room.state === "ready";
   useDeliveryStatus(room);
   useFollowedPeople(room);
@@ -99,44 +100,20 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
     return () => clearInterval(timer);
   }, [room, ready, blocklist]);
 
-  const send = (text: string, urgent: boolean) => {
-    room.context.report(undefined, room.jid);
-    if (intent?.kind === "edit") {
-      const { target, senderId, reply, files } = intent.message;
-      const draft = { text, urgent, files, replaces: target ?? senderId, reply: reply && { id: reply.id, nick: "" } };
-      room.send(room.mentions.attach(draft));
-    } else {
-      const reply = intent && { id: intent.message.id, nick: intent.message.nick };
-      const draft = room.mentions.attach({ text, urgent, reply });
-      if (room.uploads.chosen.length > 0) room.uploads.send(draft);
-      else room.send(draft);
-      jumpToLatest(room);
-    }
-  };
-  const editLast = () => {
-    const message = room.lastOwnMessage;
-    if (message) setIntent({ kind: "edit", message });
+  const toggleDetails = () => {
+    if (besideSearch) navigate(withoutSearch(currentRoute()));
+    setWantsDetails(!showsDetails);
   };
   const subtitle = room.topic || room.info?.description;
   const address = [partner?.site, partner?.jid].filter(Boolean).join(" · ");
   const Panel = partner ? ConversationDetails : Details;
-  const readOnly = occupancy.self?.role === "visitor" ? t.readOnly : undefined;
 
   return (
     <>
       <section class="view" data-room={room.jid} data-state={room.state}>
         <Header title={room.name} subtitle={partner ? address : subtitle && <StyledLine text={subtitle} />}>
-          <IconButton
-            icon="search"
-            label={t.searchHere}
-            onClick={() => navigate({ page: "search", within: room.jid })}
-          />
-          <button
-            class="people"
-            title={t.details}
-            aria-expanded={showsDetails}
-            onClick={() => setShowsDetails(!showsDetails)}
-          >
+          <IconButton icon="search" label={t.searchHere} onClick={() => navigate(searchRoute({ within: room.jid }))} />
+          <button class="people" title={t.details} aria-expanded={showsDetails} onClick={toggleDetails}>
             <Icon name={partner ? "info" : "people"} />
             {ready && !partner && room.members.total > 0 ? t.people(room.members.total) : t.details}
           </button>
@@ -144,21 +121,11 @@ export function RoomView({ room, linked }: { room: Room; linked?: string }) {
         {partner ? <ConversationFacts room={room} /> : <Facts room={room} />}
         <PagingWarning room={room} />
         <AlertPanel room={room} />
-        <Transcript room={room} linked={linked} onIntent={setIntent} />
+        <Transcript room={room} linked={linked} onIntent={onIntent} />
         <Report place={room.jid} />
-        <Composer
-          draftKey={room.jid}
-          label={t.writeTo(room.label)}
-          blocked={partner && blocklist.all.includes(partner.jid) ? t.youBlock(room.label) : readOnly}
-          room={room}
-          intent={intent}
-          onIntentDone={() => setIntent(undefined)}
-          onEditLast={editLast}
-          onType={(text) => (text && ready ? typing.start() : typing.stop())}
-          onSend={send}
-        />
+        <RoomComposer room={room} target={target} onIntent={onIntent} />
       </section>
-      {showsDetails && <Panel room={room} onClose={() => setShowsDetails(false)} />}
+      {showsDetails && <Panel room={room} onClose={() => setWantsDetails(false)} />}
     </>
   );
 }

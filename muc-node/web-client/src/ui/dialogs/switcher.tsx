@@ -1,6 +1,6 @@
 // The quick switcher. Rooms with mentions and unread messages come first, then people, then a search.
 import { useState } from "preact/hooks";
-import { navigate, type Route } from "../../browser/route";
+import { navigate, type Route, searchRoute } from "../../browser/route";
 import { canConverse } from "../../state/people";
 import { t } from "../../text/catalogue";
 import { matches } from "../../text/format";
@@ -37,7 +37,7 @@ export function Switcher() {
       <span class="grow">{text ? t.searchFor(text) : t.searchMessages}</span>
     </>
   );
-  const choices = useChoices([...items, { key: "search", label: search, pick: () => open({ page: "search", text }) }]);
+  const choices = useChoices([...items, { key: "search", label: search, pick: () => open(searchRoute({ text })) }]);
   return (
     <Dialog title={t.goTo}>
       <Filter label={t.roomOrPerson} onChange={setFilter} onKeyDown={choices.handleKey} {...choices.fieldAttributes} />
