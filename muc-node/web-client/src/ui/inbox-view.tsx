@@ -21,6 +21,7 @@ import { Header } from "./header";
 import { arrowStep, useAction, useShell } from "./hooks";
 import { Icon, IconButton } from "./icon";
 import { PersonName } from "./person-name";
+import { Outages } from "./site-links";
 import { EndedLabel, UrgentLabel } from "./urgent";
 
 const FIRST_ROWS = 30;
@@ -203,14 +204,13 @@ function moveFocus(event: KeyboardEvent) {
 export function InboxView() {
   const { client } = useShell();
   const { sortedRooms, privateChats, connected, inboxCount } = client;
-  const { busy, error, run } = useAction();
   const ref = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => ref.current?.focus(), []);
   const clear = () => {
     ref.current?.focus();
     for (const chat of privateChats.all) privateChats.markRead(chat);
     for (const mention of client.outsideMentions.plain) client.outsideMentions.dismiss(mention);
-    return Promise.all(sortedRooms.filter((room) => room.addressed > 0).map((room) => room.clearInbox()));
+    for (const room of sortedRooms) if (room.addressed > 0) room.clearInbox();
   };
   const incomplete = sortedRooms.filter((room) => !room.partner && (room.inbox.unlisted > 0 || room.unread.isTooDeep));
   const isLoading =
@@ -221,13 +221,13 @@ export function InboxView() {
     <section class="view">
       <Header title={t.inbox} subtitle={inboxCount > 0 && t.unread(String(inboxCount))}>
         {inboxCount > 0 && (
-          <button disabled={busy || !connected} onClick={() => run(clear)}>
+          <button disabled={!connected} onClick={clear}>
             {t.clearInbox}
           </button>
         )}
       </Header>
+      <Outages />
       <div class="page inbox stack" ref={ref} role="region" aria-label={t.inbox} tabIndex={-1} onKeyDown={moveFocus}>
-        <Problem error={error} />
         {sections.map(({ title, rows }) => (
           <section key={title} class="stack">
             <h2>{title}</h2>

@@ -1,5 +1,5 @@
 // The list of rooms, invitations and private messages, and the user's own controls.
-import { href, navigate, type Route } from "../browser/route";
+import { href, navigate, type Route, searchRoute } from "../browser/route";
 import { forgetSession } from "../browser/session";
 import type { Invitation } from "../state/invitations";
 import type { PrivateChat } from "../state/private-chats";
@@ -29,6 +29,11 @@ function RoomLink({ room, current }: { room: Room; current: boolean }) {
       aria-current={current && "page"}
     >
       <RoomLabel room={room} />
+      {!current && room.context.drafts.has(room.jid) && (
+        <span class="draft" role="img" aria-label={t.draft} title={t.draft}>
+          <Icon name="edit" />
+        </span>
+      )}
     </a>
   );
 }
@@ -92,7 +97,7 @@ export function Sidebar({ route }: { route: Route }) {
       // Only a node can end the session.
       event.preventDefault();
       client.report(Failure.offline(), "account");
-    } else if (sortedRooms.some((room) => room.hasUnsent) && !confirm(t.logOutUnsent)) {
+    } else if ((client.drafts.hasAny || sortedRooms.some((room) => room.hasUnsent)) && !confirm(t.logOutUnsent)) {
       event.preventDefault();
     } else {
       forgetSession();
@@ -126,7 +131,7 @@ export function Sidebar({ route }: { route: Route }) {
           </span>
         )}
       </a>
-      <a class="row find" href={href({ page: "search" })} aria-current={route.page === "search" && "page"}>
+      <a class="row find" href={href(searchRoute())} aria-current={route.page === "search" && !route.room && "page"}>
         <Icon name="search" />
         {t.searchMessages}
       </a>
@@ -140,33 +145,42 @@ export function Sidebar({ route }: { route: Route }) {
         {client.invitations.all.map((invitation) => (
           <InvitationCard key={invitation.room} invitation={invitation} />
         ))}
-        <h2>{t.rooms}</h2>
+        <div class="heading">
+          <h2>{t.rooms}</h2>
+          {!account.invitedTo && (
+            <>
+              <a
+                class="icon"
+                href={href({ page: "directory" })}
+                title={t.browseRooms}
+                aria-current={route.page === "directory" && "page"}
+              >
+                <Icon name="list" />
+                <span>{t.browseRooms}</span>
+              </a>
+              <button class="icon" title={t.createRoom} onClick={() => showDialog(<CreateRoom />)}>
+                <Icon name="plus" />
+                <span>{t.createRoom}</span>
+              </button>
+            </>
+          )}
+        </div>
         {sortedRooms.filter((room) => !room.partner).map(link)}
-        {!account.invitedTo && (
-          <div class="more">
-            <a class="row" href={href({ page: "directory" })} aria-current={route.page === "directory" && "page"}>
-              <Icon name="list" />
-              {t.browseRooms}
-            </a>
-            <button class="row" onClick={() => showDialog(<CreateRoom />)}>
-              <Icon name="plus" />
-              {t.createRoom}
-            </button>
+        {(account.conversations || conversations.length + privateChats.all.length > 0) && (
+          <div class="heading">
+            <h2>{t.privateMessages}</h2>
+            {account.conversations && (
+              <button class="icon" title={t.newConversation} onClick={() => showDialog(<NewConversation />)}>
+                <Icon name="plus" />
+                <span>{t.newConversation}</span>
+              </button>
+            )}
           </div>
         )}
-        {(account.conversations || conversations.length + privateChats.all.length > 0) && <h2>{t.privateMessages}</h2>}
         {conversations.map(link)}
         {privateChats.all.map((chat) => (
           <PrivateChatLink key={chat.room + chat.person} chat={chat} route={route} />
         ))}
-        {account.conversations && (
-          <div class="more">
-            <button class="row" onClick={() => showDialog(<NewConversation />)}>
-              <Icon name="plus" />
-              {t.newConversation}
-            </button>
-          </div>
-        )}
       </div>
       {account.admin && (
         <a class="row find" href="/admin">
@@ -174,7 +188,7 @@ export function Sidebar({ route }: { route: Route }) {
           {t.administration}
         </a>
       )}
-      <MainLinks />
+      <MainLinks isAlone={route.page === "rooms"} />
       <Report place="account" />
       <div id="account">
         <a class="row" href="/account">

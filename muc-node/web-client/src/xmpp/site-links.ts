@@ -7,6 +7,7 @@ const MAX_NAMED_SITES = 64;
 
 export interface SiteLink {
   domain: string;
+  unreachable?: boolean;
   slow: boolean;
   /** 0 if it is unknown. */
   bitsPerSecond: number;
@@ -17,12 +18,13 @@ export interface SiteLink {
   spent: boolean;
 }
 
-/** Returns the connected ones among the site's main links and those to `domains`. */
+/** Returns the site's main links and those to `domains`. */
 export async function fetchSiteLinks(link: Link, roomDomain: string, domains: string[]) {
   const sites = domains.slice(0, MAX_NAMED_SITES).map((domain) => xml("site", { domain }));
   const result = await link.request("get", roomDomain, xml("links", { xmlns: ns.LINKS }, sites));
   const links: SiteLink[] = (result?.getChildren("site") ?? []).map((site) => ({
     domain: attr(site, "domain"),
+    unreachable: isTrue(attr(site, "unreachable")),
     slow: attr(site, "speed") === "slow",
     bitsPerSecond: Number(attr(site, "rate")) || 0,
     atLeast: isTrue(attr(site, "at-least")),
