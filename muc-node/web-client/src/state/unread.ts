@@ -1,5 +1,4 @@
 // A room's read position (XEP-0490) and unread counts. The node counts the past, and the client adds live messages.
-import { readArchive } from "../xmpp/archive";
 import type { Entry } from "../xmpp/entry";
 import { ignoreRefusal, ignoreFailure } from "../xmpp/link";
 import {
@@ -119,7 +118,7 @@ export class Unread {
   }
 
   /** Returns false for an entry that the room has delivered before. */
-  receive(id: string, weight: Weight, kind: Entry["kind"] = weight === "none" ? "other" : "text") {
+  receive(id: string, weight: Weight, kind: Entry["kind"]) {
     if (this.#arrivals.some((arrival) => arrival.id === id)) return false;
     const counts = kind === "text" && weight !== "none";
     if (this.#arrivals.push({ id, counts, weight }) > MAX_REMEMBERED_ARRIVALS) this.#arrivals.shift();
@@ -155,10 +154,6 @@ export class Unread {
     }
   }
 
-  markRead(entries: readonly Entry[]) {
-    if (entries.length > 0) this.markAllRead();
-  }
-
   markAllRead() {
     if (this.count > 0 && this.#end) this.#moveTo(this.#end);
     this.room.inbox.pass();
@@ -173,13 +168,11 @@ export class Unread {
 
   /** Moves the position to the message before `id`, unless `id` is unread already. */
   async markUnread(id: string) {
-    const { context, history, inbox, jid } = this.room;
+    const { history, inbox } = this.room;
     const { messages } = history;
     const index = messages.findIndex((message) => message.id === id);
-    const previous =
-      messages.slice(0, index).findLast(({ stored, kind }) => stored && kind === "text") ??
-      (await readArchive(context.link, jid, { before: id }, 1)).entries[0];
-    const position = previous?.id ?? "";
+    const previous = messages.slice(0, index).findLast(({ stored, kind }) => stored && kind === "text");
+    const position = previous?.id ?? (await history.idBefore(id)) ?? "";
     const isBackwards = this.count === 0 || (await this.#countAfter(position)).count > this.count;
     this.held = true;
     if (isBackwards) {

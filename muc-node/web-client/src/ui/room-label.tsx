@@ -8,9 +8,8 @@ import { UrgentCount } from "./urgent";
 
 export function RoomLabel({ room }: { room: Room }) {
   const { partner, presentPartner } = room;
-  const { count, more } = room.unread;
+  const { count, label: total } = room.unread;
   const mentions = room.inbox.count - room.listed.length;
-  const total = `${count}${more ? "+" : ""}`;
   const hasFailure = room.outbox.items.some((item) => item.held) || room.uploads.items.some((item) => item.error);
   return (
     <>
