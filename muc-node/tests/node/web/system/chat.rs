@@ -51,6 +51,10 @@ stories! {
         urgent_message_waits_during_an_outage,
         sender_sees_who_has_acknowledged,
     }
+    drafts {
+        with_the_keyboard_alone,
+        on_a_phone,
+    }
     economy {
         inbox_finds_a_mention,
         first_visit_takes_at_most_130_kb,
@@ -60,6 +64,10 @@ stories! {
     }
     equal_sites {
         unreachable_site_links_to_the_same_room_on_the_other,
+    }
+    everyday {
+        message_box_formats_text,
+        show_an_outage,
     }
     files {
         files_reach_the_other_site,

@@ -459,7 +459,6 @@ export default {
   searchIn: "In",
   everywhere: "Überall",
   author: "Geschrieben von",
-  anyone: "Beliebig",
   chooseDays: "Tage wählen",
   fromDate: "Von",
   untilDate: "Bis",

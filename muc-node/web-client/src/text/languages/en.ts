@@ -439,7 +439,6 @@ const texts = {
   searchIn: "In",
   everywhere: "Everywhere",
   author: "Written by",
-  anyone: "Anyone",
   chooseDays: "Choose days",
   fromDate: "From",
   untilDate: "Until",

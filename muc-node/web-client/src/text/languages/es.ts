@@ -452,7 +452,6 @@ export default {
   searchIn: "En",
   everywhere: "Todas partes",
   author: "Escrito por",
-  anyone: "Cualquiera",
   chooseDays: "Elegir días",
   fromDate: "Desde",
   untilDate: "Hasta",

@@ -457,7 +457,6 @@ export default {
   searchIn: "Dans",
   everywhere: "Partout",
   author: "Écrit par",
-  anyone: "N’importe qui",
   chooseDays: "Choisir des jours",
   fromDate: "Du",
   untilDate: "Au",
