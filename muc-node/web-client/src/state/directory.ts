@@ -47,6 +47,8 @@ export class Directory {
   #loading?: Promise<unknown>;
   #sites: NamedSite[];
   #sitesRequestedAt = -Infinity;
+  /** The sites that a guest's rooms have named. */
+  readonly #roomSites = new Map<string, NamedSite>();
 
   constructor(private readonly context: Pick<Context, "link" | "store" | "account" | "changed">) {
     this.#sites = context.store.get(SITES_KEY) ?? [];
@@ -79,10 +81,18 @@ export class Directory {
 
   /** Takes the domain of a site's rooms or of its users. */
   siteName(address: string) {
-    const site = this.#sites.find(({ rooms, users }) => rooms === address || users === address);
+    const site =
+      this.#sites.find(({ rooms, users }) => rooms === address || users === address) ?? this.#roomSites.get(address);
     const maxAge = site ? MAX_AGE_MS : UNKNOWN_SITE_RETRY_MS;
     if (this.context.link.online && Date.now() - this.#sitesRequestedAt > maxAge) void this.#loadSites();
     return site?.name || equalSiteOf(this.context.account, address)?.name || address;
+  }
+
+  learnSites(sites: NamedSite[]) {
+    if (sites.every(({ rooms, name }) => this.#roomSites.get(rooms)?.name === name)) return;
+    if (this.#roomSites.size >= MAX_CACHED_NAMES) this.#roomSites.clear();
+    for (const site of sites) this.#roomSites.set(site.rooms, site).set(site.users, site);
+    this.context.changed();
   }
 
   /** For display only. Equal sites have the same webhooks, whose nicknames therefore have a suffix on the others. */

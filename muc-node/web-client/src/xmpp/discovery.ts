@@ -83,7 +83,11 @@ export async function fetchSites(link: Link, room: string) {
   const sites = (result?.getChildren("site") ?? [])
     .map((site) => ({ domain: attr(site, "domain"), state: attr(site, "state") }))
     .sort((a, b) => rank(a.state) - rank(b.state) || compareNames(a.domain, b.domain));
-  return { sites, partial: isTrue(attr(result, "partial")), unlisted: Number(attr(result, "unlisted")) };
+  // The room names its sites for a guest, who may not ask for the names of all sites.
+  const names = (result?.getChildren("site") ?? [])
+    .map((site) => ({ rooms: attr(site, "domain"), users: attr(site, "users"), name: attr(site, "name") }))
+    .filter(({ users }) => users);
+  return { sites, names, partial: isTrue(attr(result, "partial")), unlisted: Number(attr(result, "unlisted")) };
 }
 
 /** Counts a room's people. With `site` or `search`, it also names those who match. */
