@@ -331,6 +331,7 @@ export class Room {
     const result = await fetchSites(this.context.link, this.jid).catch(ignoreFailure);
     if (!result) return;
     this.sites = result.sites;
+    this.context.directory.learnSites(result.names);
     this.mayHaveMoreSites = result.partial;
     this.isOnEqualSites = otherEqualSites(this.context.account).some(({ roomDomain }) =>
       result.sites.some((site) => site.domain === roomDomain),
