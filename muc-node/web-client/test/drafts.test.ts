@@ -12,11 +12,27 @@ test("a reload names the files that it has dropped, and returns their captions t
   assert.ok(drafts.hasUnsaved);
   for (let reload = 0; reload < 2; reload++) {
     const next = new Drafts(store);
-    const target = { kind: "reply", id: "1", nick: "Sam" };
-    assert.deepEqual(next.get(ROOM), { text: "The plan\nAnd", urgent: true, target, lostFiles: ["a.pdf", "b.pdf"] });
+    const targets = [{ kind: "reply", id: "1", nick: "Sam" }];
+    assert.deepEqual(next.get(ROOM), { text: "The plan\nAnd", urgent: true, targets, lostFiles: ["a.pdf", "b.pdf"] });
     next.update(ROOM, {});
     assert.ok(!next.hasUnsaved);
   }
+});
+
+test("a reply and a changed edit resume after an interruption", () => {
+  const drafts = new Drafts(new Store(memory(), "me"));
+  const begin = (kind: "reply" | "edit", id: string) => drafts.setTarget(ROOM, { kind, id, nick: "" });
+  begin("reply", "replaced");
+  begin("reply", "question");
+  begin("edit", "changed");
+  drafts.update(ROOM, { edits: { changed: "Deck 5" } });
+  begin("edit", "unchanged");
+  begin("edit", "last");
+  assert.equal(drafts.setTarget(ROOM)?.id, "changed");
+  assert.deepEqual(drafts.get(ROOM).edits, { changed: "Deck 5" });
+  assert.equal(drafts.setTarget(ROOM)?.id, "question");
+  assert.ok(!drafts.has(ROOM));
+  assert.equal(drafts.setTarget(ROOM), undefined);
 });
 
 test("text is unsaved only if the browser has not stored it", () => {

@@ -18,7 +18,7 @@ const MAX_KEY_PRESSES = 60;
 
 /** @type {(user: User) => Hands} */
 function keyboard(user) {
-  /** @type {(key: "Tab" | "ArrowUp", selector: string, text?: string) => Promise<void>} */
+  /** @type {(key: "Tab" | "Arrow", selector: string, text?: string) => Promise<void>} */
   const reach = async (key, selector, text) => {
     const target = await user.waitFor(selector, text);
     for (let presses = 0; !(await target.evaluate((element) => element === document.activeElement)); presses++) {
@@ -26,14 +26,15 @@ function keyboard(user) {
       const precedes = await target.evaluate(
         (element) => (document.activeElement?.compareDocumentPosition(element) ?? 0) & Node.DOCUMENT_POSITION_PRECEDING,
       );
-      await (key === "Tab" && precedes ? user.chord("Shift", key) : user.chord(key));
+      if (key === "Tab") await (precedes ? user.chord("Shift", "Tab") : user.chord("Tab"));
+      else await user.chord(precedes ? "ArrowUp" : "ArrowDown");
     }
   };
   /** @type {Hands["use"]} */
   const use = (selector, text) => reach("Tab", selector, text).then(() => user.chord("Enter"));
   return {
     use,
-    select: (text) => reach("Tab", ".transcript").then(() => reach("ArrowUp", "article", text)),
+    select: (text) => reach("Tab", ".transcript").then(() => reach("Arrow", "article", text)),
     goTo: (name) => use(".sidebar a", name),
   };
 }
@@ -61,16 +62,16 @@ async function reload(user, room) {
     hasWarned = true;
     void dialog.accept();
   };
-  user.page.once("dialog", accept);
+  user.page.on("dialog", accept);
   await user.page.reload();
   user.page.off("dialog", accept);
   await user.waitForRoom(room);
   return hasWarned;
 }
 
-/** @type {(user: User, handsOf: (user: User) => Hands, prepare?: () => Promise<void>) => Promise<void>} */
-async function keepsWork(user, handsOf, prepare) {
-  const { use, select, goTo } = handsOf(user);
+/** @type {(user: User, isPhone: boolean) => Promise<void>} */
+async function keepsWork(user, isPhone) {
+  const { use, select, goTo } = isPhone ? fingers(user) : keyboard(user);
   const other = await user.create("Galley");
   const room = await user.create("Deck");
   const erin = await bot("erin");
@@ -78,7 +79,8 @@ async function keepsWork(user, handsOf, prepare) {
   await user.write("Muster on deck 3");
   await user.waitForMessage("deck 3");
   await erin.say(room, "Who has the key?");
-  await prepare?.();
+  // This reloads the page.
+  if (isPhone) await user.page.setViewport({ ...PHONE, isMobile: true, hasTouch: true });
   await user.waitForRoom(room);
   const type = async (/** @type {string} */ text) => {
     await user.waitFor("textarea:focus");
@@ -106,6 +108,35 @@ async function keepsWork(user, handsOf, prepare) {
   await use("[aria-label=Send]");
   await user.waitFor("article:has(.quote)", "I do");
 
+  const attach = async () => {
+    const [chooser] = await Promise.all([user.page.waitForFileChooser(), use("[aria-label='Attach files']")]);
+    await chooser.accept([PICTURE]);
+    await user.waitFor(".chosen .file");
+  };
+  await attach();
+  if (isPhone) await use("textarea");
+  await type("Sunrise");
+  assert.equal(await reload(user, room), true, "the browser warns of the file");
+  await user.waitFor(".composer [role=alert]", "photo.png");
+  await assertBox(user, "Sunrise");
+  if (options.thorough && !isPhone) await inspect(user, "lost-file");
+  await attach();
+  await user.waitForNo(".composer [role=alert]");
+  await use("[aria-label=Send]");
+
+  await user.waitFor(".picture[href]");
+  const entries = await user.page.evaluate(() => history.length);
+  if (!isPhone) await select("photo.png");
+  for (const close of [() => user.page.evaluate(() => history.back()), () => use("dialog [aria-label=Close]")]) {
+    await use(".picture[href]");
+    await user.waitFor("dialog:modal img");
+    await close();
+    await user.waitForNo("dialog");
+    await until("the viewer's entry has gone", () => user.page.evaluate(() => history.state === null));
+    await user.waitForRoom(room);
+  }
+  assert.ok((await user.page.evaluate(() => history.length)) <= entries + 1);
+
   // A reply interrupts the edit, and the target is no longer loaded when the edit goes on.
   await select("deck 3");
   await use("[aria-label=Edit]");
@@ -114,8 +145,7 @@ async function keepsWork(user, handsOf, prepare) {
   await use("[aria-label=Reply]");
   await user.waitFor(".intent", "Replying");
   await assertBox(user, "");
-  await select("deck 3");
-  await use("[aria-label=Edit]");
+  await use(".intent [aria-label=Cancel]");
   await user.waitFor(".intent", "Editing");
   await leaveAndReload("Editing your messageMuster on deck 3", "Muster on deck 3, not 5");
   await erin.say(room, ...Array.from({ length: 120 }, (_, index) => `Filler ${index}`));
@@ -133,53 +163,23 @@ async function keepsWork(user, handsOf, prepare) {
   await correction;
   await user.waitForNo(".intent");
 
-  const attach = async () => {
-    const [chooser] = await Promise.all([user.page.waitForFileChooser(), use("[aria-label='Attach files']")]);
-    await chooser.accept([PICTURE]);
-    await user.waitFor(".chosen .file");
-  };
-  await attach();
-  if (!prepare) await user.waitFor("textarea:focus");
-  else await use("textarea");
-  await type("Sunrise");
-  assert.equal(await reload(user, room), true, "the browser warns of the file");
-  await user.waitFor(".composer [role=alert]", "photo.png");
-  await assertBox(user, "Sunrise");
-  if (options.thorough && !prepare) await inspect(user, "lost-file");
-  await attach();
-  await user.waitForNo(".composer [role=alert]");
-  await use("[aria-label=Send]");
-
-  await user.waitFor(".picture[href]");
-  const entries = await user.page.evaluate(() => history.length);
-  if (!prepare) await select("photo.png");
-  for (const close of [() => user.page.evaluate(() => history.back()), () => use("dialog [aria-label=Close]")]) {
-    await use(".picture[href]");
-    await user.waitFor("dialog:modal img");
-    await close();
-    await user.waitForNo("dialog");
-    await until("the viewer's entry has gone", () => user.page.evaluate(() => history.state === null));
-    await user.waitForRoom(room);
-  }
-  assert.ok((await user.page.evaluate(() => history.length)) <= entries + 1);
-
   await use("textarea");
   await type("A secret draft");
   const questions = /** @type {string[]} */ ([]);
   user.page.on("dialog", (dialog) => void dialog.accept().then(() => questions.push(dialog.type())));
-  if (prepare) await use(".back");
-  await Promise.all([user.page.waitForNavigation({ waitUntil: "load" }), use(prepare ? "[data-page=rooms] #logout button" : "#logout button")]);
+  if (isPhone) await use(".back").then(() => user.waitFor("[data-page=rooms]"));
+  await Promise.all([user.page.waitForNavigation(), use("#logout button")]);
   await user.waitFor("[name=password]");
   assert.deepEqual(questions, ["confirm"]);
   assert.doesNotMatch(await user.stored(), /secret/);
 }
 
 test("with the keyboard alone, a reply, an edit and a caption survive, and without storage a reload warns", async () => {
-  await keepsWork(await device("kai"), keyboard);
+  await keepsWork(await device("kai"), false);
 
   const bob = await device("bob", ship);
   const room = ship.room("bridge");
-  await bob.waitForRoom(room);
+  await bob.join(room);
   await bob.fill("textarea", "Only in this page");
   assert.equal(await bob.stored(), "[{},{}]");
   assert.equal(await reload(bob, room), true);
@@ -187,7 +187,5 @@ test("with the keyboard alone, a reply, an edit and a caption survive, and witho
 });
 
 test("on a phone, a reply, an edit and a caption survive, and Back closes the picture viewer", async () => {
-  const user = await device("pia");
-  // This reloads the page.
-  await keepsWork(user, fingers, () => user.page.setViewport({ ...PHONE, isMobile: true, hasTouch: true }));
+  await keepsWork(await device("pia"), true);
 });

@@ -12,7 +12,8 @@ export interface Target {
 interface Box {
   text?: string;
   urgent?: boolean;
-  target?: Target;
+  /** The last one is current. It has interrupted the others, which resume when it ends. */
+  targets?: Target[];
   /** The changed text of each message whose edit is neither saved nor cancelled. */
   edits?: Record<string, string>;
   /** The files that are chosen or being uploaded. Only the page has their content. */
@@ -29,7 +30,7 @@ function restore({ files = [], lostFiles = [], ...box }: Box): Box {
     ...box,
     text: [...captions.map(({ text }) => text), box.text].filter(Boolean).join("\n"),
     urgent: box.urgent || urgent,
-    target: box.target ?? (reply && { kind: "reply", id: reply.id, nick: reply.nick }),
+    targets: reply && !box.targets?.length ? [{ kind: "reply", id: reply.id, nick: reply.nick }] : box.targets,
     lostFiles: [...new Set([...lostFiles, ...files.map(({ name }) => name)])],
   };
 }
@@ -61,6 +62,18 @@ export class Drafts {
     this.#boxes.set(place, box);
     if (this.store.set(DRAFT_PREFIX + place, box)) this.#unsaved.delete(place);
     else this.#unsaved.add(place);
+  }
+
+  /** Begins a reply or an edit. Without `next`, ends the current one. Returns the one that is then current. */
+  setTarget(place: string, next?: Target) {
+    const { targets: old = [], edits = {} } = this.get(place);
+    // There is one text for a new message, so only one reply. An edit without a change has nothing to resume.
+    const resumes = ({ kind, id }: Target) =>
+      kind === "reply" ? next?.kind !== "reply" : id in edits && !(next?.kind === "edit" && next.id === id);
+    const targets = next ? [...old.filter(resumes), next] : old.slice(0, -1);
+    const isOpen = ([edited]: [string, string]) => targets.some(({ kind, id }) => kind === "edit" && id === edited);
+    this.update(place, { targets, edits: Object.fromEntries(Object.entries(edits).filter(isOpen)) });
+    return targets.at(-1);
   }
 
   delete(place: string) {

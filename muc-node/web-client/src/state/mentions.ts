@@ -1,6 +1,6 @@
 // Suggests people to mention, and remembers whom the user has chosen until the message is sent.
 import { foldCase, foldSpelling, wordOffsets } from "../text/words";
-import type { Mention } from "../xmpp/entry";
+import type { Entry, Mention } from "../xmpp/entry";
 import type { Draft, Reference } from "../xmpp/outgoing";
 import type { Person } from "../xmpp/people";
 import { domain, localpart } from "../xmpp/stanza";
@@ -107,11 +107,14 @@ export class Mentions {
     this.room.context.tabStore.set(this.#key, [...this.#chosen]);
   }
 
-  /** Adds the references for the chosen names that remain in the text. The room resolves any other name. */
-  attach(draft: Draft): Draft {
+  /**
+   * Adds the references for the chosen names that remain in the text. The room resolves any other name. `target` is the
+   * message that the draft edits or replies to, which may no longer be loaded.
+   */
+  attach(draft: Draft, target?: Entry): Draft {
     const { context, history, info } = this.room;
     const { text, replaces, reply } = draft;
-    const messages = info?.showsAddresses ? history.messages : [];
+    const messages = info?.showsAddresses ? [target ?? [], history.messages].flat() : [];
     const original = messages.findLast(
       (other) => this.room.isOwn(other) && (other.target ?? other.senderId) === replaces,
     );

@@ -81,8 +81,6 @@ export function Composer(props: Props) {
     save(isEditing ? { edits: { ...draft.edits, [target.id]: value } } : { text: value });
   };
   const endTarget = () => {
-    if (isEditing)
-      save({ edits: Object.fromEntries(Object.entries(draft.edits ?? {}).filter(([id]) => id !== target.id)) });
     onTargetDone?.();
     ref.current?.focus();
   };

@@ -9,12 +9,11 @@ import { jumpToLatest } from "./scrolling";
 
 /** The message that the user is replying to or editing. It is part of the room's draft. */
 export function useTarget({ jid, context: { drafts } }: Room) {
-  const [target, setTarget] = useState(() => drafts.get(jid).target);
+  const [target, setTarget] = useState(() => drafts.get(jid).targets?.at(-1));
   const onIntent = useCallback(
     (intent?: Intent) => {
       const next = intent && { kind: intent.kind, id: intent.message.id, nick: intent.message.nick };
-      drafts.update(jid, { target: next });
-      setTarget(next);
+      setTarget(drafts.setTarget(jid, next));
     },
     [drafts, jid],
   );
@@ -49,7 +48,10 @@ export function RoomComposer({ room, target, onIntent }: Props) {
   const send = (text: string, urgent: boolean) => {
     room.context.report(undefined, room.jid);
     if (target?.kind === "edit") return message && room.edit(message, text, urgent);
-    const draft = room.mentions.attach({ text, urgent, reply: target && { id: target.id, nick: target.nick } });
+    const draft = room.mentions.attach(
+      { text, urgent, reply: target && { id: target.id, nick: target.nick } },
+      message,
+    );
     if (room.uploads.chosen.length > 0) room.uploads.send(draft);
     else room.send(draft);
     jumpToLatest(room);
