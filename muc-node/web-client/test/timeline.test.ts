@@ -18,6 +18,15 @@ test("a long run repeats its heading after ten messages or five minutes", () => 
   assert.deepEqual(headings([0, 2, 4, 6, 8].map((minutes) => ({ at: NOON + minutes * 60_000 }))), [0, 3]);
 });
 
+test("the headings stay in place when the window moves", () => {
+  const all = Array.from({ length: 30 }, (_, id) => ({ id: String(id), kind: "text", at: NOON }) as Message);
+  const rows = arrange(all.slice(0, 28), arrange(all.slice(3)));
+  assert.deepEqual(
+    rows.filter(({ grouped }) => !grouped).map(({ message }) => message.id),
+    ["0", "3", "13", "23"],
+  );
+});
+
 test("a caption and its files share a heading, also at the end of a long run", () => {
   const file = { text: "", files };
   assert.deepEqual(headings([{}, file, file, {}, { ...file, author: "b" }]), [0, 3, 4]);

@@ -44,7 +44,7 @@ export function Activity({ room, scroller, linked, barRef }: Props) {
       <p role="status">{unread.held && t.markedUnread}</p>
       {isReady && scroller.hasUnread && unread.count > 0 && (
         <div class="unread-rest">
-          <button title={t.jumpToUnread} onClick={() => void scroller.open(undefined, true)}>
+          <button title={t.jumpToUnread} onClick={() => void scroller.showFirstUnread()}>
             {t.unread(unread.label)}
           </button>
           <IconButton icon="check" label={t.markRead} onClick={() => unread.markAllRead()} />

@@ -23,29 +23,31 @@ export interface Row {
 
 const writtenAt = (message: Message) => message.writtenAt ?? message.at;
 
-/** `group` has the messages under the last heading. */
-function continues(group: Message[], message: Message) {
-  const [first] = group;
-  const previous = group.at(-1);
-  if (!first || !previous) return false;
+const isSoonAfter = (a: Message, b: Message) => Math.abs(writtenAt(b) - writtenAt(a)) < GROUP_INTERVAL_MS;
+
+/** A caption and each of its files travel as separate messages, and appear as one. */
+const isAttachment = ({ files, text }: Message) => !!files && !text;
+
+function continues(previous: Message, message: Message) {
   if (previous.kind !== "text" || isEvent(previous) || message.reply) return false;
   if ([previous, message].some(({ urgent, scope }) => urgent || scope)) return false;
-  // A caption and each of its files travel as separate messages, and appear as one.
-  const isAttachment = !!message.files && !message.text;
-  if (!isAttachment && (previous.files || message.files || group.length >= MAX_GROUP_MESSAGES)) return false;
+  if ((previous.files || message.files) && !isAttachment(message)) return false;
   return (
     previous.author === message.author &&
     previous.nick === message.nick &&
-    Math.abs(writtenAt(message) - writtenAt(isAttachment ? previous : first)) < GROUP_INTERVAL_MS &&
+    isSoonAfter(previous, message) &&
     isSameDay(writtenAt(previous), writtenAt(message))
   );
 }
 
 /**
+ * A long run keeps the headings that it has in `earlier`, so that loading or dropping a page moves nothing.
+ *
  * Delayed messages that precede everything else are the history that a room received when it joined another site.
  * Nobody here was waiting for them, so they are not late.
  */
-export function arrange(messages: readonly Message[]) {
+export function arrange(messages: readonly Message[], earlier: Row[] = []) {
+  const wasGrouped = new Map(earlier.map(({ message, grouped }) => [message.id, grouped]));
   const rows: Row[] = [];
   let group: Message[] = [];
   let isHistory = true;
@@ -63,7 +65,9 @@ export function arrange(messages: readonly Message[]) {
       backlog = { first: backlog?.first ?? row, lastArrival: message.at };
       backlog.first.backlog = (backlog.first.backlog ?? 0) + 1;
     }
-    row.grouped = !startsDay && !row.backlog && previous.late === late && continues(group, message);
+    const hasRoom = group.length < MAX_GROUP_MESSAGES && isSoonAfter(group[0] ?? message, message);
+    const fits = isAttachment(message) || (wasGrouped.get(message.id) ?? hasRoom);
+    row.grouped = fits && !startsDay && !row.backlog && previous.late === late && continues(previous.message, message);
     if (row.grouped) group.push(message);
     else group = [message];
     rows.push(row);

@@ -14,6 +14,8 @@ const TARGET_MARGIN_PX = 100;
 const RETRY_DELAY_MS = 3000;
 /** After this time without input, showing a message must not mark it as read on the user's phone. */
 const UNATTENDED_AFTER_MS = 60_000;
+/** For this long after a keystroke, suggestions can change the height of the message box several times in a frame. */
+const TYPING_MS = 1000;
 const INPUT_EVENTS = ["keydown", "input", "pointerdown", "pointermove", "wheel", "click", "hashchange"];
 
 export function jumpToLatest({ history, state, occupancy, context, unread }: Room) {
@@ -54,14 +56,24 @@ export class Scroller {
   #height = 0;
   #paused = false;
   #lastInput = Date.now();
+  #wasTyping = false;
 
   constructor(private readonly room: Room) {}
 
   /** Starts at the linked message, at the first unread one, or at the end. After a failure, scrolling loads the rest. */
-  async open(link?: string, isAtUnread = this.room.unread.opensAtFirst) {
-    this.opened = this.room.unread.held = false;
+  open(link?: string) {
     this.#focusesTarget = !!link;
-    await (link ? this.#loadLinked(link) : this.#loadStart(isAtUnread)).catch(ignoreFailure);
+    return this.#move(() => (link ? this.#loadLinked(link) : this.#loadStart(this.room.unread.opensAtFirst)));
+  }
+
+  showFirstUnread() {
+    this.#focusesTarget = true;
+    return this.#move(() => this.#loadStart(true));
+  }
+
+  async #move(load: () => Promise<void>) {
+    this.opened = this.room.unread.held = false;
+    await load().catch(ignoreFailure);
     this.opened = true;
     this.room.context.changed();
   }
@@ -99,11 +111,17 @@ export class Scroller {
     return Date.now() - this.#lastInput < UNATTENDED_AFTER_MS;
   }
 
+  /** A box that grows and shrinks again between two frames has scrolled, and its height shows no reason. */
+  get #isTyping() {
+    return this.#wasTyping && Date.now() - this.#lastInput < TYPING_MS;
+  }
+
   onInput({ type }: Event) {
     if (!this.#isAttended) this.room.context.changed();
     this.#lastInput = Date.now();
+    this.#wasTyping = type === "input";
     // The user has begun to write while the linked message was loading.
-    if (type === "input") this.#focusesTarget = false;
+    if (this.#wasTyping) this.#focusesTarget = false;
   }
 
   /** The user has opened or closed a part of a message, which must stay in view. */
@@ -116,7 +134,7 @@ export class Scroller {
     const { history, context } = this.room;
     const { following } = history;
     if (box.clientHeight === 0) return;
-    if (box.clientHeight !== this.#height) return this.onLayout(box);
+    if (box.clientHeight !== this.#height || this.#isTyping) return this.onLayout(box);
     if (box.scrollTop !== this.#scrollTop) this.#followIfAtBottom(box);
     this.#settle(box, Math.max(0, box.scrollTop - this.#scrollTop));
     if (following !== history.following) context.changed();
@@ -132,11 +150,11 @@ export class Scroller {
     // The browser itself scrolls up when the box grows, as it does when sending shrinks the message box.
     const growth = Math.max(0, box.clientHeight - this.#height);
     // The user can have scrolled although the event has not arrived yet.
-    if (box.scrollTop < this.#scrollTop - growth - ROUNDING_PX) this.#followIfAtBottom(box);
+    if (box.scrollTop < this.#scrollTop - growth - ROUNDING_PX && !this.#isTyping) this.#followIfAtBottom(box);
     const scrolled = target ? 0 : Math.max(0, box.scrollTop - this.#scrollTop);
     if (target) {
       box.scrollTop = target.offsetTop - TARGET_MARGIN_PX;
-      if (this.#focusesTarget) target.focus({ preventScroll: true });
+      if (this.#focusesTarget) (target.matches("article") ? target : box).focus({ preventScroll: true });
       this.#followIfAtBottom(box);
     } else if (history.following) {
       box.scrollTop = box.scrollHeight;

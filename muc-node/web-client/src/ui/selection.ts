@@ -1,6 +1,6 @@
 // The keyboard focus within a transcript.
 import type { RefObject } from "preact";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useCallback, useLayoutEffect, useRef } from "preact/hooks";
 import { arrowStep, useWindowEvent } from "./hooks";
 import { isOnScreen } from "./scrolling";
 
@@ -16,21 +16,29 @@ export function moveSelection(event: KeyboardEvent) {
   (visible.find((row) => row.matches(".linked")) ?? visible.at(-1))?.focus({ preventScroll: true });
 }
 
-/** When a render removes the focused control of the transcript or of `bar`, its message or the transcript takes over. */
+/**
+ * A render that moves or removes the focused control of the transcript or of `bar` takes the focus from it. This
+ * returns the focus to the control, or else to its message or to the transcript.
+ */
 export function useKeptFocus(box: RefObject<HTMLElement>, bar: RefObject<HTMLElement>) {
-  const focused = useRef<{ control: Element; message: HTMLElement | null }>();
-  useWindowEvent("focusin", ({ target }) => {
-    const control = target as Element;
-    const isInside = box.current?.contains(control) || bar.current?.contains(control);
-    focused.current = isInside ? { control, message: control.closest("article") } : undefined;
-  });
+  const focused = useRef<{ control: HTMLElement; message: HTMLElement | null }>();
+  // A new listener in each render would be absent while the render's effects move the focus.
+  const remember = useCallback(
+    ({ target }: Event) => {
+      const control = target as HTMLElement;
+      const isInside = box.current?.contains(control) || bar.current?.contains(control);
+      focused.current = isInside ? { control, message: control.closest("article") } : undefined;
+    },
+    [box, bar],
+  );
+  useWindowEvent("focusin", remember);
   // A click on a blank area removes the focus on purpose.
   useWindowEvent("pointerdown", ({ target }) => {
     if (!focused.current?.control.contains(target as Node)) focused.current = undefined;
   });
   useLayoutEffect(() => {
-    if (!focused.current || focused.current.control.isConnected || document.activeElement !== document.body) return;
-    const { message } = focused.current;
-    (message?.isConnected ? message : box.current)?.focus({ preventScroll: true });
+    if (!focused.current || document.activeElement !== document.body || !document.hasFocus()) return;
+    const { control, message } = focused.current;
+    [control, message, box.current].find((element) => element?.isConnected)?.focus({ preventScroll: true });
   });
 }

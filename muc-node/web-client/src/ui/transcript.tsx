@@ -15,7 +15,7 @@ import { Icon } from "./icon";
 import { Memo } from "./memo";
 import { inputsOf, RoomMessage } from "./message";
 import { Notice } from "./notice";
-import { arrange } from "./rows";
+import { arrange, type Row } from "./rows";
 import { useScrolling } from "./scrolling";
 import { moveSelection, useKeptFocus } from "./selection";
 import { Unsent } from "./unsent";
@@ -57,7 +57,8 @@ function Timeline({ room, linked, onIntent }: Props) {
   const barRef = useRef<HTMLDivElement>(null);
   useKeptFocus(ref, barRef);
   const { messages, atStart, following } = room.history;
-  const rows = useMemo(() => arrange(messages), [messages]);
+  const lastRows = useRef<Row[]>();
+  const rows = useMemo(() => (lastRows.current = arrange(messages, lastRows.current)), [messages]);
   const linkedId = linked && (room.history.find(linked)?.id ?? scroller.linked);
   return (
     <>
