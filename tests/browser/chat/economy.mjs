@@ -1,5 +1,6 @@
-// Bytes on the network, and the size of the DOM.
+// Bytes on the network, the size of the DOM, and the cost of drawing.
 import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
 import { until } from "./site.mjs";
 import { bot, device, hq, options, ship, tab, test } from "./world.mjs";
 
@@ -195,4 +196,106 @@ test("rejoining a crowded room after 20 changes takes at most 15 KB with the log
   await user.fill(".people-list input", "person 1-29");
   await user.waitForNo(".person", "Bob");
   assert.deepEqual(await user.texts(".person .author"), ["Person 1-29"]);
+});
+
+/** The client draws a burst of stanzas once. With this pause, it draws each. */
+const STANZA_INTERVAL_MS = 60;
+
+test("a stanza costs the same with 300 messages shown as with 30", async () => {
+  const [few, many, other] = [hq.room("few"), hq.room("many"), hq.room("other")];
+  const [erin, alice] = await Promise.all([bot("erin"), device("alice")]);
+  for (const room of [few, many, other]) await erin.join(room, "Erin");
+  await erin.say(other, "Welcome");
+  await erin.say(few, ...numbered(30));
+  await erin.say(many, ...numbered(300));
+  for (const room of [other, few, many]) await alice.join(room);
+  const protocol = await alice.page.createCDPSession();
+
+  /** @type {(room: string, messages: number) => Promise<void>} */
+  const show = async (room, messages) => {
+    await alice.open(room);
+    await alice.page.waitForFunction(
+      (count) => {
+        document.querySelector(".transcript")?.scrollTo(0, 0);
+        return document.querySelectorAll("article").length >= count;
+      },
+      { polling: 50 },
+      messages,
+    );
+    await alice.page.$eval(".transcript", (box) => box.scrollTo(0, box.scrollHeight));
+    // The caret's blinking, and the requests that follow an opening, are no cost of a stanza.
+    await alice.page.focus(".transcript");
+    await sleep(2500);
+  };
+  /**
+   * The cost of one message to `target`, by a meter that returns its count since the last reading.
+   * @type {(meter: () => Promise<number>, target: string, stanzas: number) => Promise<number>}
+   */
+  const costOf = async (meter, target, stanzas) => {
+    await meter();
+    for (const text of numbered(stanzas)) {
+      await erin.say(target, `News ${text}`);
+      await sleep(STANZA_INTERVAL_MS);
+    }
+    return (await meter()) / stanzas;
+  };
+  /** @type {(meter: () => Promise<number>, stanzas: number) => Promise<[number, number]>} */
+  const compare = async (meter, stanzas) => {
+    await show(few, 30);
+    const base = await costOf(meter, other, stanzas);
+    await show(many, 300);
+    return [base, await costOf(meter, other, stanzas)];
+  };
+
+  if (options.thorough) {
+    await protocol.send("Performance.enable", { timeDomain: "threadTicks" });
+    let previous = 0;
+    const milliseconds = async () => {
+      const { metrics } = await protocol.send("Performance.getMetrics");
+      const start = previous;
+      previous = 1000 * Number(metrics.find(({ name }) => name === "TaskDuration")?.value);
+      return previous - start;
+    };
+    // The first round warms up the compiler.
+    await compare(milliseconds, 50);
+    const ratios = [];
+    for (let round = 0; round < 3; round++) {
+      const [base, loaded] = await compare(milliseconds, 100);
+      console.log(`a stanza of another room: ${base.toFixed(2)} ms with 30 messages, ${loaded.toFixed(2)} ms with 300`);
+      ratios.push(loaded / base);
+    }
+    const median = Number(ratios.sort((a, b) => a - b)[1]);
+    console.log(`median ratio of the main thread's time: ${median.toFixed(2)}`);
+    assert.ok(median <= 1.3);
+  }
+
+  // Unlike time, the number of function calls does not depend on the machine's load.
+  await protocol.send("Profiler.enable");
+  await protocol.send("Profiler.startPreciseCoverage", { callCount: true });
+  await alice.page.reload();
+  const calls = async () => {
+    const { result } = await protocol.send("Profiler.takePreciseCoverage");
+    return result.flatMap(({ functions }) => functions).reduce((sum, { ranges }) => sum + (ranges[0]?.count ?? 0), 0);
+  };
+  const [base, loaded] = await compare(calls, 30);
+  console.log(`a stanza of another room: ${Math.round(base)} calls with 30 messages, ${Math.round(loaded)} with 300`);
+  assert.ok(base > 0 && loaded <= 1.3 * base);
+
+  // Drawing a message formats its time.
+  const drawn = await alice.page.evaluateHandle(() => {
+    const record = { times: 0 };
+    const { get } = Object.getOwnPropertyDescriptor(Intl.DateTimeFormat.prototype, "format") ?? {};
+    Object.defineProperty(Intl.DateTimeFormat.prototype, "format", {
+      get() {
+        record.times++;
+        return get?.call(this);
+      },
+    });
+    return record;
+  });
+  await erin.say(many, "One more");
+  await alice.waitForMessage("One more");
+  const { times } = await drawn.jsonValue();
+  console.log(`a message in the open room formats ${times} times`);
+  assert.ok(times > 0 && times < 20);
 });

@@ -60,6 +60,8 @@ test("a mention stays marked on every device until it has been on the screen", a
   await oscar.say(room, ...reports(40));
   await laptop.press(".jump");
   await laptop.press(".next-mention");
+  await laptop.waitFor("article:focus", "is it repaired");
+  await laptop.press(".unread-rest [aria-label='Mark as read']");
   await waitForMarks(phone);
   await laptop.act("is it repaired", "Mark as unread");
   for (const user of [phone, laptop]) await waitForMarks(user, "1 mention", "41 unread");
@@ -116,14 +118,9 @@ test("the inbox lists what concerns the user, follows edits and deletions, and w
   await maya.page.goto(`${hq.url}/chat#page=rooms`);
   await inspect(maya, "inbox-list");
   await maya.open(alerts);
-  await maya.waitForNo(".lists [aria-current=page] .count");
-  // A room that is opening can replace its messages, which resets the scroll position.
-  await maya.page.waitForFunction(() => {
-    const buttons = document.querySelector(".next-mention + .jump");
-    if (!buttons) document.querySelector(".transcript")?.scrollBy(0, -100);
-    return buttons;
-  });
+  await maya.waitFor(".unread-rest + .next-mention + .jump");
   await inspect(maya, "inbox-room");
+  await maya.press(".unread-rest [aria-label='Mark as read']");
 
   await maya.chord("Control", "i");
   await maya.waitFor(".inbox:focus");
@@ -142,7 +139,7 @@ test("the inbox lists what concerns the user, follows edits and deletions, and w
   await post(oscar, team, "Smoke in the hold", URGENT);
   await maya.waitForMessage("Smoke");
   await oscar.say(team, "@Maya Lindqvist are you there?");
-  await waitForMarks(maya, "1 urgent", "1 urgent", "1 mention");
+  await waitForMarks(maya, "1 urgent", "1 urgent", "1 mention", "2 unread");
   await maya.page.keyboard.press("Shift");
   await waitForMarks(maya, "1 urgent", "1 urgent");
 
