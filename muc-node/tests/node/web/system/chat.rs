@@ -61,6 +61,7 @@ stories! {
         return_visit_takes_at_most_1_5_kb_for_each_room,
         long_archive_shows_every_message_in_order,
         rejoining_a_crowded_room,
+        stanza_costs_the_same,
     }
     equal_sites {
         unreachable_site_links_to_the_same_room_on_the_other,
@@ -105,6 +106,13 @@ stories! {
         all_mentions_everyone,
         preferences_name_the_cause,
     }
+    reading {
+        neither_a_search_result_nor_a_jump,
+        reader_who_stops_after_550,
+        room_that_was_empty,
+        count_survives_a_reload,
+        unattended_tab,
+    }
     removal {
         removed_from_a_private_room_stay_out,
         removal_that_cannot_last_says_why,
@@ -138,6 +146,12 @@ stories! {
         room_can_have_a_name_in_any_script,
         reaction_and_a_deletion_outlast_a_dead_connection,
         browser_that_cannot_run_the_client,
+    }
+    timeline {
+        view_keeps_following,
+        actions_leave_a_grouped_message_uncovered,
+        arrow_keys_continue_from_a_search_result,
+        busy_room_is_compact,
     }
     unread {
         unread_and_mention_marks_on_every_device,
