@@ -13,11 +13,9 @@ use warren_store::accounts::{
 
 use super::credentials::{check_undamaged, link_hash, new_token, token_hash};
 use super::manage::{check_groups, check_local, check_unused, new_row, put_with_password};
-use super::names::parse_display_name;
+use super::names::{parse_chosen_name, parse_display_name};
 use super::self_service::check_password_length;
-use super::{
-    Account, Accounts, Error, Result, Token, address, admins, existing, name_of, parse_name, parse_new_name, random,
-};
+use super::{Account, Accounts, Error, Result, Token, address, admins, existing, name_of, parse_name, random};
 
 const MAX_LINK_DAYS: u64 = 30;
 /// The collection of items whose ids are the times of an account's resets. No client can read or change it.
@@ -177,7 +175,7 @@ impl Accounts {
     ) -> Result<(AccountLinkRow, Token)> {
         let settings = self.settings().await?;
         check_groups(&groups)?;
-        let account = username.map(|name| parse_new_name(name, &settings.clients)).transpose()?;
+        let account = username.map(|name| parse_chosen_name(name, &settings.clients)).transpose()?;
         account.iter().try_for_each(|name| self.check_distinct(name))?;
         // Rooms and `spec.admins` grant rights to addresses, so the choice of a name is a choice of rights.
         if account.is_none() && !admins::in_admin_group(&groups, &settings.clients) {
@@ -258,7 +256,7 @@ impl Accounts {
         password: String,
     ) -> Result<Account> {
         let settings = self.settings().await?;
-        let name = link.account.clone().map_or_else(|| parse_new_name(username, &settings.clients), Ok)?;
+        let name = link.account.clone().map_or_else(|| parse_chosen_name(username, &settings.clients), Ok)?;
         let is_reset = link.purpose == LinkPurpose::Reset;
         if !is_reset {
             self.check_distinct(&name)?;

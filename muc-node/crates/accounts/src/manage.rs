@@ -13,9 +13,10 @@ use warren_store::accounts::{AccountKind, AccountRow, CredentialKind, Snapshot, 
 use super::creators::end_links_of;
 use super::credentials::{self, new_credential};
 use super::deletion::{check_unreserved, is_reserved};
+use super::names::parse_chosen_name;
 use super::phones::{apply_stored, publish};
 use super::push::revoke_topic;
-use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, parse_new_name, scram};
+use super::{Account, Accounts, Error, Result, check_active, existing, parse_name, scram};
 
 const MAX_GROUPS: usize = 1000;
 const MAX_DISPLAY_NAME_CHARS: usize = 64;
@@ -103,7 +104,7 @@ impl Accounts {
         let settings = self.settings().await?;
         check_groups(&groups)?;
         let mut row =
-            AccountRow { groups, ..new_row(parse_new_name(username, &settings.clients)?, AccountKind::Local) };
+            AccountRow { groups, ..new_row(parse_chosen_name(username, &settings.clients)?, AccountKind::Local) };
         self.check_distinct(&row.name)?;
         let account = Account::new(&row, &settings.clients)?;
         let version = self.write(move |tx| {

@@ -1,14 +1,16 @@
 //! Usernames, display names, and the nicks that derive from them.
 
 use jid::{NodePart, ResourcePart};
-use warren_model::Affiliation;
 use warren_model::people::{MAX_NAME_CHARS, clean_name};
+use warren_model::{Affiliation, ClientsConfig};
 use warren_room::confusables::{is_visible, skeletons};
 
-use super::{Accounts, Error, Result, address};
+use super::{Accounts, Error, Result, address, parse_new_name};
 
 /// Separates a warning from the message of an outcome.
 pub const WARNING_LABEL: &str = " Warning: ";
+/// What a JID makes of the Turkish `İ`: an `i` with a combining dot, which nobody can type.
+const DOTTED_I: &str = "i\u{307}";
 
 /// Keeps the name as its owner spells it, with joiners and in several scripts.
 pub(super) fn parse_display_name(text: &str) -> Result<String> {
@@ -31,7 +33,18 @@ pub fn suggest_username(name: &str) -> Option<String> {
     let local = name.split('@').next().unwrap_or_default().replace(['\'', '’'], "");
     let words = local.split(|c: char| c.is_whitespace() || "\"“”&/:<>,;().".contains(c));
     let words: Vec<_> = words.filter(|word| !word.is_empty()).collect();
-    Some(NodePart::new(&words.join(".")).ok()?.as_str().to_owned())
+    Some(NodePart::new(&words.join(".")).ok()?.as_str().replace(DOTTED_I, "i"))
+}
+
+/// Parses the name that a person has typed for a new account. A login provider's names and those of equal sites must stay
+/// as they are, so they skip this check.
+pub(super) fn parse_chosen_name(text: &str, config: &ClientsConfig) -> Result<String> {
+    let name = parse_new_name(text, config)?;
+    if name.contains(DOTTED_I) {
+        let plain = name.replace(DOTTED_I, "i");
+        return Err(Error::Invalid(format!("{text:?} cannot be typed in lower case: use {plain}")));
+    }
+    Ok(name)
 }
 
 impl Accounts {
@@ -89,5 +102,14 @@ mod tests {
             assert_eq!(suggest_username(line).as_deref(), Some("ann.lee"), "{line}");
         }
         assert_eq!(suggest_username("Seán O'Neil").as_deref(), Some("seán.oneil"));
+    }
+
+    #[test]
+    fn turkish_capital_i_gives_no_combining_dot() {
+        for name in ["İpek", "I\u{307}pek", "İPEK@example.org"] {
+            assert_eq!(suggest_username(name).as_deref(), Some("ipek"), "{name}");
+        }
+        let refusal = parse_chosen_name("İpek", &ClientsConfig::new("example.org")).unwrap_err();
+        assert!(refusal.to_string().ends_with("use ipek"), "{refusal}");
     }
 }

@@ -73,6 +73,23 @@ fn unusable(error: Error) -> Refusal {
     Refusal::from(error).titled("This link cannot be used")
 }
 
+/// A browser that has sent the form twice, or has lost the response, has used the link and still lacks a session.
+async fn log_in_instead(
+    site: &Website,
+    peer: &Peer,
+    form: &LinkForm,
+    headers: &HeaderMap,
+    error: Error,
+) -> Result<Response, Refusal> {
+    let accounts = &site.services().accounts;
+    if matches!(error, Error::NotFound(_))
+        && let Ok(account) = accounts.password_login(form.username.trim(), &form.password, peer.addr).await
+    {
+        return session::start(site, &account, None, headers).await;
+    }
+    Err(unusable(error))
+}
+
 pub(super) async fn page(
     Extension(site): CurrentSite,
     Path(token): Path<String>,
@@ -91,11 +108,14 @@ pub(super) async fn submit(
     Form(form): Form<LinkForm>,
 ) -> Result<Response, Refusal> {
     let accounts = &site.services().accounts;
-    let link = accounts.account_link(&token).await.map_err(unusable)?;
+    let link = match accounts.account_link(&token).await {
+        Ok(link) => link,
+        Err(error) => return log_in_instead(&site, &peer, &form, &headers, error).await,
+    };
     let account =
         match accounts.redeem_account_link(&link, form.username.trim(), &form.name, form.password.clone()).await {
             Ok(account) => account,
-            Err(error @ Error::NotFound(_)) => return Err(unusable(error)),
+            Err(error @ Error::NotFound(_)) => return log_in_instead(&site, &peer, &form, &headers, error).await,
             Err(error) => {
                 let refusal = Refusal::from(error);
                 let page = LinkPage::load(&site, &link, &form, session).await?;

@@ -24,6 +24,8 @@ struct StartPage<'a> {
     offers_guests: bool,
     demo_accounts: &'a [DemoAccount],
     occasion: Occasion,
+    /// As typed before the password was refused.
+    username: &'a str,
 }
 
 /// Why the start page is shown.
@@ -31,6 +33,7 @@ struct StartPage<'a> {
 enum Occasion {
     Visit,
     SessionEnded,
+    GuestAccessEnded,
     PasswordRefused,
 }
 
@@ -42,6 +45,7 @@ impl<'a> StartPage<'a> {
             offers_guests: site.clients().guests == Guests::Open,
             demo_accounts: site.services().demo_accounts,
             occasion,
+            username: "",
         }
     }
 
@@ -65,6 +69,8 @@ struct InvitationPage<'a> {
 #[derive(Deserialize)]
 pub(super) struct StartQuery {
     ended: Option<String>,
+    /// A former guest asks for the ordinary page.
+    account: Option<String>,
 }
 
 #[derive(Default, Deserialize)]
@@ -84,11 +90,18 @@ pub(super) async fn start_page(
     Extension(site): CurrentSite,
     session: Option<Session>,
     Query(query): Query<StartQuery>,
+    headers: HeaderMap,
 ) -> Response {
     if session.is_some() {
         return redirect("/chat");
     }
-    let occasion = if query.ended.is_some() { Occasion::SessionEnded } else { Occasion::Visit };
+    let occasion = if query.account.is_none() && session::was_guest(&site, &headers) {
+        Occasion::GuestAccessEnded
+    } else if query.ended.is_some() {
+        Occasion::SessionEnded
+    } else {
+        Occasion::Visit
+    };
     render(&StartPage::new(&site, occasion))
 }
 
@@ -100,7 +113,10 @@ pub(super) async fn with_password(
 ) -> Result<Response, Refusal> {
     match site.services().accounts.password_login(form.username.trim(), &form.password, peer.addr).await {
         Ok(account) => session::start(&site, &account, None, &headers).await,
-        Err(error) => Ok(StartPage::new(&site, Occasion::PasswordRefused).refuse(&error.into())),
+        Err(error) => {
+            let page = StartPage { username: form.username.trim(), ..StartPage::new(&site, Occasion::PasswordRefused) };
+            Ok(page.refuse(&error.into()))
+        }
     }
 }
 
@@ -112,7 +128,7 @@ pub(super) async fn as_guest(
     Form(form): Form<GuestForm>,
 ) -> Result<Response, Refusal> {
     match site.services().accounts.create_guest(Some(form.nick.trim()), peer.addr).await {
-        Ok((_, token)) => session::enter(&site, &token, &headers).await,
+        Ok((_, token)) => session::enter_as_guest(&site, &token, &headers).await,
         Err(error) => Ok(StartPage::new(&site, Occasion::Visit).refuse(&error.into())),
     }
 }
@@ -146,7 +162,7 @@ pub(super) async fn with_invitation(
     let accounts = &site.services().accounts;
     let link = accounts.guest_link(&token).await?.ok_or_else(invalid_link)?;
     match accounts.redeem_guest_link(&token, Some(form.nick.trim())).await.map_err(Refusal::from) {
-        Ok((_, token)) => session::enter(&site, &token, &headers).await,
+        Ok((_, token)) => session::enter_as_guest(&site, &token, &headers).await,
         Err(refusal) => {
             let frame = Frame::new("Invitation", &site).with_alert(&refusal);
             Ok(refusal.finish(render(&InvitationPage { frame, room: &link.room, logged_in_as: None })))

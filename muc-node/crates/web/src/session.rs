@@ -23,6 +23,8 @@ use crate::response::{Refusal, redirect, with_cookie};
 use crate::site::{CurrentSite, Website};
 
 const COOKIE: &str = "session";
+/// Marks the session as a guest's, because the store forgets that with the guest.
+const GUEST_COOKIE: &str = "guest";
 /// Holds what led to the login page: the fragment of a URL, which `login.js` sets, or the path of a file.
 const LINK_COOKIE: &str = "warren-link";
 const LINK_LIFETIME: cookie::time::Duration = cookie::time::Duration::minutes(15);
@@ -62,7 +64,11 @@ pub(super) async fn start(
     if let Some(time) = authenticated_at {
         accounts.set_authentication_time(token.expose(), time.min(clock::wall())).await?;
     }
-    let response = enter(site, &token, headers).await?;
+    let mut response = enter(site, &token, headers).await?;
+    let url = site.public_url()?;
+    if url.cookie(headers, GUEST_COOKIE).is_some() {
+        response = with_cookie(response, &url.new_cookie(GUEST_COOKIE, "", Duration::ZERO));
+    }
     // The notice cannot be dismissed, because the person who used the link could then hide it from the user.
     if has_recent_reset(&accounts.password_resets(&account.name).await?) {
         return Ok(([(header::LOCATION, "/account")], response).into_response());
@@ -70,8 +76,18 @@ pub(super) async fn start(
     Ok(response)
 }
 
+pub(super) async fn enter_as_guest(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
+    let marker = site.public_url()?.new_cookie(GUEST_COOKIE, "1", site.clients().max_session_lifetime());
+    Ok(with_cookie(enter(site, token, headers).await?, &marker))
+}
+
+/// Whether a browser without a valid session has that of a guest. A guest who logs out deletes the session's cookie.
+pub(super) fn was_guest(site: &Website, headers: &HeaderMap) -> bool {
+    site.public_url().is_ok_and(|url| url.cookie(headers, COOKIE).and(url.cookie(headers, GUEST_COOKIE)).is_some())
+}
+
 /// Sets the cookie of a new session, and sends the browser to the web client, or to the file that it has asked for.
-pub(super) async fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
+async fn enter(site: &Website, token: &Token, headers: &HeaderMap) -> Result<Response, Refusal> {
     // The new cookie replaces that of the previous login, which may have been another person's.
     if let Some(previous) = site.public_url()?.cookie(headers, COOKIE) {
         site.services().accounts.end_push_subscription(&previous).await?;

@@ -125,6 +125,24 @@ async fn sign_up_link_survives_scanners_and_mistakes_and_creates_only_its_accoun
 }
 
 #[tokio::test]
+async fn repeated_sign_up_logs_in_only_with_the_chosen_password() {
+    let site = WebSite::on_loopback("").await;
+    let link = link_in(&site.ok("account invite sam").await);
+    assert!(site.get(&link, "").await.body.contains(r#"name="username" value="sam""#));
+    for login in join_all([(); 2].map(|()| redeem(site.addr, &link, "sam"))).await {
+        assert_eq!(site.get("/session", login.cookie()).await.json()["jid"], "sam@example.test");
+    }
+    assert_eq!(submit(site.addr, &link, "", "username=sam&name=Eve&password=another-one").await.status, 404);
+}
+
+#[tokio::test]
+async fn refused_login_keeps_the_username() {
+    let site = WebSite::on_loopback("").await;
+    let page = submit(site.addr, "/login", "", "username=ann%22&password=mistyped").await.body;
+    assert!(page.contains(r#"value="ann&#34;""#) && !page.contains("mistyped"), "{page}");
+}
+
+#[tokio::test]
 async fn sign_up_takes_over_no_account() {
     let site = WebSite::on_loopback("adminGroup: admins").await;
     site.assert_fails("account invite ANN", "already exists").await;

@@ -174,6 +174,19 @@ async fn administrator_manages_people_and_links_and_each_action_is_audited() {
 }
 
 #[tokio::test]
+async fn form_takes_a_title_unless_it_is_ambiguous_or_the_name_of_another_room() {
+    let (site, root) = start().await;
+    for (name, title) in [("engine", "Engine room"), ("decoy", "ops"), ("port", "Deck"), ("starboard", "Deck")] {
+        site.declare_room(name, &format!("title: {title}"));
+    }
+    site.ok("reload").await;
+    for (typed, expected) in [("engine+ROOM", "/hooks/engine/"), ("ops", "/hooks/ops/"), ("Deck", "several rooms")] {
+        let page = submit(site.addr, WEBHOOKS, &root, &format!("room={typed}&sender=CI")).await.body;
+        assert!(page.contains(expected), "{typed}: {page}");
+    }
+}
+
+#[tokio::test]
 async fn webhook_is_shown_once_stored_as_a_hash_and_refused_after_its_revocation() {
     let (site, root) = start().await;
     let page = submit(site.addr, WEBHOOKS, &root, "room=ops&sender=Night+Watch").await;

@@ -31,6 +31,12 @@ impl Response {
         self.header("set-cookie").split(';').next().unwrap()
     }
 
+    /// Like [`Self::cookie`], for all cookies.
+    pub fn cookies(&self) -> String {
+        let cookies = self.head.lines().filter_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next());
+        cookies.collect::<Vec<_>>().join("; ")
+    }
+
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }

@@ -33,6 +33,21 @@ async fn link_and_its_guests_end_with_a_temporary_room() {
 }
 
 #[tokio::test]
+async fn revoked_guest_is_told_so_and_gets_no_password_form() {
+    let site = WebSite::on_loopback("guests: Invited").await;
+    let link = create_link(&site, ROOM).await;
+    let cookies = submit(site.addr, &link, "", "nick=Visitor").await.cookies();
+    let list = site.ok("guest-link list").await;
+    let id = list.lines().find_map(|line| line.split_whitespace().next()?.parse::<u64>().ok()).unwrap();
+    site.ok(&format!("guest-link revoke {id}")).await;
+    for path in ["/", "/?ended"] {
+        let page = site.get(path, &cookies).await.body;
+        assert!(page.contains("for a new link") && !page.contains("password"), "{page}");
+    }
+    assert!(site.get("/?account", &cookies).await.body.contains("password"));
+}
+
+#[tokio::test]
 async fn link_for_a_declared_room_works_before_and_after_its_first_use() {
     let site = WebSite::on_loopback("guests: Invited").await;
     let link = create_link(&site, ROOM).await;

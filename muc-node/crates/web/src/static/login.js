@@ -5,6 +5,15 @@ export {};
 // Remember a link to a room or a message, because browsers do not send a URL's fragment.
 if (location.hash) document.cookie = `warren-link=${encodeURIComponent(location.hash)}; Path=/; Max-Age=900; SameSite=Lax`;
 
+// A second click would cancel the request that is using up a link, and its cookie would be lost.
+const RESUBMIT_AFTER_MS = 10_000;
+let submittedAt = -Infinity;
+addEventListener("pageshow", () => (submittedAt = -Infinity));
+addEventListener("submit", (event) => {
+  if (event.timeStamp - submittedAt < RESUBMIT_AFTER_MS) event.preventDefault();
+  else submittedAt = event.timeStamp;
+});
+
 /**
  * Deletes everything but what the user has written and not sent, which waits for the account's next login. The keys are
  * those of `seal` in the web client's `store.ts`.

@@ -3,6 +3,8 @@
 //! An address identifies a person wherever it stands. Without one, a line must be one name, because "Lee, Ann" and
 //! "Ann Lee, Bosun" cannot be told from two people.
 
+use std::ops::Range;
+
 use warren_accounts::suggest_username;
 
 const MAX_NAME_WORDS: usize = 5;
@@ -12,6 +14,27 @@ const HEADING_WORDS: [&str; 16] = [
     "address", "display", "e", "email", "family", "first", "full", "given", "last", "mail", "name", "names", "surname",
     "to", "user", "username",
 ];
+/// A cell of [`HEADING_WORDS`] with one of these makes its whole row a heading. The others can also be names.
+const COLUMN_WORDS: [&str; 5] = ["email", "mail", "name", "surname", "username"];
+/// A line with one of these is a title or a total.
+const SUMMARY_WORDS: [&str; 14] = [
+    "count",
+    "crew",
+    "employees",
+    "gesamt",
+    "list",
+    "members",
+    "participants",
+    "people",
+    "persons",
+    "roster",
+    "staff",
+    "subtotal",
+    "summe",
+    "total",
+];
+const CELL_SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
+const NOT_A_PERSON: &str = "this looks like a heading or a total. If it is a person, invite this person alone";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Entry {
@@ -22,7 +45,42 @@ pub(super) struct Entry {
 
 pub(super) fn parse(list: &str) -> Vec<Entry> {
     let lines = list.split(['\n', '\r']).map(|line| line.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}'));
-    lines.filter(|line| line.contains(char::is_alphanumeric)).flat_map(parse_line).collect()
+    let lines: Vec<_> = lines.filter(|line| line.contains(char::is_alphanumeric) && !is_markup(line)).collect();
+    let table = table_rows(&lines);
+    let entries = lines.iter().enumerate().flat_map(|(index, line)| {
+        if table.contains(&index) || !addresses(line).is_empty() {
+            return parse_line(line);
+        }
+        vec![Entry { text: (*line).to_owned(), username: Err(NOT_A_PERSON) }]
+    });
+    entries.collect()
+}
+
+/// A Markdown fence, or the line with which Excel names the separator of a CSV file.
+fn is_markup(line: &str) -> bool {
+    let line = line.trim_start_matches('"').to_lowercase();
+    ["```", "~~~", "sep="].iter().any(|start| line.starts_with(start))
+}
+
+/// The indexes of the lines without the title above a table and the total below it.
+fn table_rows(lines: &[&str]) -> Range<usize> {
+    let is_row = |line: &&str| line.contains(['\t', '|']) || line.contains([',', ';']) && !addresses(line).is_empty();
+    let heading = lines.iter().position(|line| is_column_heading(line));
+    match (lines.iter().position(is_row), lines.iter().rposition(is_row)) {
+        (Some(first), Some(last)) if first < last => heading.unwrap_or(first).min(first)..last + 1,
+        _ => heading.unwrap_or(0)..lines.len(),
+    }
+}
+
+fn plain_words(text: &str) -> Vec<String> {
+    text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty()).map(str::to_lowercase).collect()
+}
+
+fn is_column_heading(line: &str) -> bool {
+    line.split(CELL_SEPARATORS).map(plain_words).any(|words| {
+        words.iter().all(|word| HEADING_WORDS.contains(&word.as_str()))
+            && words.iter().any(|word| COLUMN_WORDS.contains(&word.as_str()))
+    })
 }
 
 fn parse_line(line: &str) -> Vec<Entry> {
@@ -57,12 +115,16 @@ fn from_address(address: &str) -> Result<String, &'static str> {
 fn from_name(line: &str) -> Result<String, &'static str> {
     let text = without_remarks(line).replace(" - ", ",").replace(['–', '—'], ",");
     let is_name = |cell: &&str| cell.contains(char::is_alphabetic);
-    let cells: Vec<_> = text.split([',', ';', '\t', '|']).filter(is_name).map(without_marker).collect();
+    let cells: Vec<_> = text.split(CELL_SEPARATORS).filter(is_name).map(without_marker).collect();
     let words: Vec<_> = cells.iter().flat_map(|cell| cell.split_whitespace()).collect();
-    let lower = text.to_lowercase();
-    let mut plain_words = lower.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty());
-    if text.trim_end().ends_with(':') || plain_words.all(|word| HEADING_WORDS.contains(&word)) {
-        return Err("this looks like a heading");
+    let plain_words = plain_words(&text);
+    if text.contains([':', '=', '#'])
+        || is_column_heading(&text)
+        || plain_words.iter().all(|word| HEADING_WORDS.contains(&word.as_str()))
+        || plain_words.iter().any(|word| SUMMARY_WORDS.contains(&word.as_str()))
+        || words.iter().any(|word| !word.contains(char::is_alphabetic) && word.contains(char::is_numeric))
+    {
+        return Err(NOT_A_PERSON);
     }
     // A spreadsheet has the given name and the family name in two columns.
     let is_one_name = cells.len() == 1 || cells.len() == 2 && words.len() == 2 && text.contains(['\t', '|']);
@@ -120,6 +182,21 @@ mod tests {
             ("\u{feff}Name,E-mail\r\n\"Lee, Ann\",al@example.org\r\n,\r\n", "? al"),
             ("First name\tLast name\n1\tAnn\tLee\nBob Ray\t\t\nCy\tDoe\tcy@example.org", "? ann.lee bob.ray cy"),
             ("| Name |\n| --- |\n| Ann Lee |", "? ann.lee"),
+        ] {
+            assert_eq!(usernames(list), expected, "{list}");
+        }
+    }
+
+    #[test]
+    fn lines_around_a_table_get_no_username() {
+        for (list, expected) in [
+            ("sep=;\nName;E-mail\nAnn Lee;al@example.org", "? al"),
+            ("\"sep=,\"\nAnn Lee\n```csv\nBob Ray\n```\n~~~ text", "ann.lee bob.ray"),
+            ("RV Aurora\t\t\nAnn\tLee\nBob\tRay\nTotal\t2\nPrinted Monday", "? ann.lee bob.ray ? ?"),
+            ("RV Aurora\nAnn Lee,al@example.org\nBob Ray,br@example.org\nAltogether,2", "? al br ?"),
+            ("Night watch\nName\nAnn Lee\n1 people", "? ? ann.lee ?"),
+            ("# Aurora\nName\tRole\nSpring 2026\nSum: 3", "? ? ? ?"),
+            ("Ann Lee\nbob@example.org\ncy@example.org\nİpek Kaya", "ann.lee bob cy ipek.kaya"),
         ] {
             assert_eq!(usernames(list), expected, "{list}");
         }
