@@ -107,10 +107,27 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
         handle_invite(room, incoming, &children);
     } else if let Some(decline) = children.find("decline", ns::MUC_USER) {
         room.features.invitations.handle_decline(incoming, &decline, &room.info, &room.occupants, &mut room.outbox);
+        end_unused_membership(room, &incoming.from.to_bare());
     } else {
         return false;
     }
     true
+}
+
+/// Ends the membership of a user who declines without ever having entered. A manifest, a group or another site would
+/// grant it again, so theirs stays.
+fn end_unused_membership(room: &mut Room, user: &BareJid) {
+    let is_unused = room.affiliations.get(user).is_some_and(|row| {
+        row.value == Affiliation::Member && !row.managed && row.nick.is_none() && row.last_nick.is_none()
+    });
+    if is_unused
+        && !affiliation::is_domain_entry(user)
+        && !is_conversation(room.info.jid())
+        && room.info.policy().destination().is_none()
+        && room.occupants.of_account(user).next().is_none()
+    {
+        affiliation::set(room, user, Affiliation::None, None, None, false);
+    }
 }
 
 pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Content) {

@@ -50,6 +50,24 @@ pub fn names(page: &str) -> String {
 }
 
 #[test]
+fn declining_ends_only_a_membership_that_was_never_used_and_that_no_manifest_grants() {
+    let mut harness = room(RoomConfig { members_only: true, ..config(Anonymity::NonAnonymous) });
+    join(&mut harness, "boss", "Boss");
+    let send = |harness: &mut RoomHarness, user: &str, child: &str| {
+        let x = format!("<x xmlns='{}'>{child}</x>", ns::MUC_USER);
+        harness.stanza(&format!("<message from='{}' to='{ROOM}'>{x}</message>", client(user)));
+    };
+    send(&mut harness, "boss", "<invite to='dora@users.lit'/><invite to='emil@users.lit'/>");
+    visit(&mut harness, "emil", "Emil");
+    harness.restart();
+    assert_eq!(names(&list(&mut harness, "boss", "")), "Boss (carol) (dora) (Emil)");
+    for user in ["carol", "dora", "emil"] {
+        send(&mut harness, user, "<decline/>");
+    }
+    assert_eq!(names(&list(&mut harness, "boss", "")), "Boss (carol) (Emil)");
+}
+
+#[test]
 fn list_is_paged_and_searchable_and_survives_a_restart() {
     let mut harness = room(config(Anonymity::NonAnonymous));
     assert_eq!(names(&list(&mut harness, "ann", "")), "Ann (carol)");
