@@ -26,12 +26,15 @@ use crate::search::continues_word;
 use crate::state::{RoomInfo, RoomView};
 
 const PAGE_ROWS: usize = 250;
-/// A count ends when it has read this many messages, [`MAX_SCANNED_BYTES`] or [`MAX_PAGES`].
+/// A count ends with the page that reaches this many unread messages, [`MAX_SCANNED_BYTES`] or [`MAX_PAGES`]. A limit
+/// on entries would make a large count fall with each new reaction or correction.
+const MAX_COUNTED_MESSAGES: usize = 1000;
+/// The search for removals among the messages that the client has read and cached ends after this many entries.
 const MAX_SCANNED_ROWS: usize = 1000;
 const MAX_SCANNED_BYTES: usize = 1 << 20;
-/// Limits the reads in a log that consists mostly of joins and leaves.
-const MAX_PAGES: usize = 8;
-/// A deep count multiplies these three limits by this factor.
+/// Limits the reads in a log that consists mostly of joins, leaves or reactions.
+const MAX_PAGES: usize = 12;
+/// A deep count multiplies these limits by this factor.
 const DEEP_FACTOR: usize = 20;
 /// A user without a read position may be new, so older messages to everyone stay out of that user's inbox.
 const MAX_BROADCAST_AGE: Duration = Duration::from_hours(72);
@@ -210,7 +213,7 @@ impl UnreadCount {
                 self.pages += 1;
                 // A page that has reached neither of its limits holds all messages of the scanned positions.
                 let bytes: usize = rows.iter().map(|row| row.payload.len()).sum();
-                let is_cut = rows.len() >= self.page_rows() || bytes >= MAX_LOG_PAGE_BYTES;
+                let is_cut = rows.len() >= PAGE_ROWS || bytes >= MAX_LOG_PAGE_BYTES;
                 self.before = match rows.first() {
                     Some(oldest) if is_cut => oldest.seq,
                     _ => Seq(self.before.0.saturating_sub(MAX_SCAN_POSITIONS)),
@@ -226,20 +229,15 @@ impl UnreadCount {
         let after = self.cached.map_or(self.read, |cached| cached.min(self.read));
         // A page covers nothing below its lower bound.
         self.before = self.before.max(after.next());
-        let max = self.page_rows();
         if self.has_reached(after)
-            || max == 0
+            || self.messages >= MAX_COUNTED_MESSAGES * self.limit_factor
+            || self.has_reached(self.read) && self.scanned_rows >= MAX_SCANNED_ROWS * self.limit_factor
             || self.pages == MAX_PAGES * self.limit_factor
             || self.scanned_bytes >= MAX_SCANNED_BYTES * self.limit_factor
         {
             return None;
         }
-        Some(Query::Messages { room: view.info.id(), after, before: self.before, backwards: true, max })
-    }
-
-    /// The most rows that the next page may have.
-    fn page_rows(&self) -> usize {
-        PAGE_ROWS.min((MAX_SCANNED_ROWS * self.limit_factor).saturating_sub(self.scanned_rows))
+        Some(Query::Messages { room: view.info.id(), after, before: self.before, backwards: true, max: PAGE_ROWS })
     }
 
     /// Whether all entries after `position` have been scanned.
@@ -284,8 +282,17 @@ impl UnreadCount {
             && let Some(content) = Content::from_canonical(&message.content)
         {
             let later =
-                mention::version_ids(message, &content).find_map(|id| self.corrected.get(&version_key(row, &id)));
-            inbox.add(row, info, is_urgent_message(&content), later.and_then(|versions| versions.newest.clone()));
+                mention::version_ids(message, &content).find_map(|id| self.corrected.remove(&version_key(row, &id)));
+            let is_urgent = is_urgent_message(&content);
+            // A room marks a mention as repeated only while it has the earlier version in memory.
+            if let Some(listed) = later.as_ref().and_then(|versions| versions.listed) {
+                inbox.remove(listed);
+                if !is_urgent {
+                    self.mentions -= 1;
+                    self.messages -= 1;
+                }
+            }
+            inbox.add(row, info, is_urgent, later.and_then(|versions| versions.newest));
         }
     }
 

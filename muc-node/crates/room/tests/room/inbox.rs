@@ -124,6 +124,21 @@ fn urgent_message_keeps_its_id_after_a_correction_and_leaves_when_its_reader_rea
 }
 
 #[test]
+fn mention_is_listed_once_after_a_distant_correction() {
+    let mut room = room();
+    let id = write(&mut room, ALICE, "@Bob", "");
+    for number in 0..300 {
+        write(&mut room, ALICE, &number.to_string(), "");
+    }
+    let after = format!("after='{}'", room.logged_ids().pop().unwrap());
+    let version = write(&mut room, ALICE, "@Bob!", &format!("<replace xmlns='{}' id='@Bob'/>", ns::CORRECT));
+    assert_eq!(inbox(&mut room, "", &[]), [format!("item {id} {version}")]);
+    assert_eq!(inbox(&mut room, &after, &[&id]), [format!("item {id} {version} read")]);
+    let result = room.send_iq(BOB, "get", &request(&after, &[&id])).sent().concat();
+    assert!(result.contains("count='0' mentions='0'"), "{result}");
+}
+
+#[test]
 fn open_alert_is_counted_whatever_has_been_read_until_it_is_acknowledged_or_resolved() {
     let mut room = room();
     let count = |room: &mut RoomHarness, after: &str| {

@@ -230,6 +230,17 @@ fn correction_reaches_an_added_user_once() {
 }
 
 #[test]
+fn large_count_does_not_fall_with_corrections_and_counts_an_added_mention_once() {
+    let mut room = room(Anonymity::NonAnonymous);
+    for number in 0..1100 {
+        write(&mut room, &number.to_string(), &format!("message {number}"), "");
+    }
+    write(&mut room, "a", "@ben", &replace("1099"));
+    write(&mut room, "b", "@ben!", &replace("1099"));
+    assert_eq!(unread(&mut room, "ben@hq.lit/r", ""), [1100, 1]);
+}
+
+#[test]
 fn retraction_removes_the_mentioned_address() {
     let mut room = room(Anonymity::NonAnonymous);
     write(&mut room, "1", "@olga", "");
