@@ -36,6 +36,18 @@ async fn pairing_writes_auto_and_both_sites_describe_the_link() {
 }
 
 #[tokio::test]
+async fn main_link_stays_listed_during_an_outage() {
+    let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
+    let ship = &fleet.sites[1];
+    let mut client = ship.say("ahoy").await;
+    assert_eq!(link_attribute(&mut client, ship, "speed").await, "fast");
+    fleet.cut(HUB, 1);
+    assert_eq!(link_attribute(&mut client, ship, "unreachable").await, "true");
+    fleet.heal(HUB, 1);
+    assert_eq!(link_attribute(&mut client, ship, "speed").await, "fast");
+}
+
+#[tokio::test]
 async fn a_budget_of_one_site_applies_on_both_and_a_tiny_one_is_refused() {
     let fleet = Fleet::paired(["hq.lit", "ship.lit"]).await;
     let [hub, ship] = &fleet.sites;

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use warren_egress::{Egress, LinkReport};
 use warren_model::PeerConfig;
 use warren_room::Site;
+use warren_xmpp::broadcast::PathState;
 use warren_xmpp::{Condition, El, ErrorType, IqType, Stanza, error_reply, ns, result_reply};
 
 const MAX_NAMED_SITES: usize = 64;
@@ -22,8 +23,11 @@ pub(super) fn respond(request: &Stanza, site: &Site, egress: &Egress) -> Option<
     let children = request.content.find("links", ns::WARREN_LINKS)?.children();
     let named: Vec<_> = children.iter().take(MAX_NAMED_SITES).filter_map(|child| child.attr("domain")).collect();
     let is_wanted = |peer: &&PeerConfig| is_main(peer, site) || named.iter().any(|domain| **domain == *peer.domain);
-    let links =
-        site.peers.values().filter(is_wanted).filter_map(|peer| describe(peer, egress.link_report(&peer.domain)?));
+    let links = site.peers.values().filter(is_wanted).filter_map(|peer| match egress.link_report(&peer.domain) {
+        Some(report) => describe(peer, report),
+        None if egress.state(&peer.domain) == PathState::Up => None,
+        None => Some(El::new("site").attr("domain", &*peer.domain).attr("unreachable", "true")),
+    });
     let has_main = site.peers.values().any(|peer| is_main(peer, site));
     let response = El::ns("links", ns::WARREN_LINKS).attr_opt("main", has_main.then_some("true")).children(links);
     result_reply(&request.head, Some(response))

@@ -18,7 +18,16 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if archive::admit_reader(room, incoming) {
         let indirect = room.federation().status().poll_indirect_sites();
         let sites = site_states(room, &indirect.domains).into_iter().take(MAX_LISTED_SITES);
-        let sites = sites.map(|(domain, state)| El::new("site").attr("domain", domain).attr("state", state.as_str()));
+        // An account learns the names of all sites at once. A guest may know only those of its room.
+        let is_guest = room.info.site().is_guest(&incoming.from);
+        let sites = sites.map(|(domain, state)| {
+            let list = if is_guest { room.info.site().people.sites.get(domain) } else { None };
+            El::new("site")
+                .attr("domain", domain)
+                .attr("state", state.as_str())
+                .attr_opt("name", list.and_then(|list| list.header.name.as_ref()))
+                .attr_opt("users", list.map(|list| &list.header.users))
+        });
         let unlisted = people::unlisted(room);
         let unlisted = (unlisted > 0).then(|| unlisted.to_string());
         let result = El::ns("sites", ns::WARREN_SITES)

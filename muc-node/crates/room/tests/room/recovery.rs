@@ -185,6 +185,39 @@ fn restored_site_applies_lost_removals_and_finds_its_own_lost_ids() {
 }
 
 #[test]
+fn delivery_status_covers_reactions_retractions_and_moderations() {
+    let mut fleet = Fleet::new();
+    let [first, second] = ["one", "two"].map(|text| fleet.say(HUB, text));
+    let reaction = format!("<reactions xmlns='{}' id='{first}'><reaction>👍</reaction></reactions>", ns::REACTIONS);
+    let mut ids = vec![fleet.send(HUB, "r", &reaction), fleet.send(HUB, "x", &retraction(&first))];
+    fleet.moderate(HUB, &second);
+    ids.extend(fleet.sites.rooms[HUB].logged_ids().pop());
+    for id in ids {
+        fleet.sites.to_users[HUB].clear();
+        let request = format!("<delivery xmlns='urn:warren:delivery:0'><item id='{id}'/></delivery>");
+        fleet.sites.act(HUB, |room| room.send_iq(&client(HUB), "get", &request));
+        fleet.sites.wait(10);
+        let shown = fleet.sites.shown(HUB);
+        assert!(shown.contains("<site domain='rooms.ship.lit' state='stored'"), "{shown}");
+    }
+}
+
+#[test]
+fn only_a_guest_gets_the_names_of_the_rooms_sites() {
+    let fleet = &mut Fleet::with(|_, site| {
+        let mut people = warren_model::people::People::default();
+        people.sites.entry(service(SHIP).into()).or_default().header.name = Some("RV Aurora".into());
+        site.people = people.into();
+        site.direct_domain = Some("hub.lit".into());
+    });
+    for (user, is_named) in [("guest-1@hub.lit/web", true), ("ann@hub.lit/web", false)] {
+        fleet.sites.act(HUB, |room| room.join(user, user));
+        let result = fleet.sites.act(HUB, |room| room.send_iq(user, "get", "<sites xmlns='urn:warren:sites:0'/>"));
+        assert_eq!(result.sent().concat().contains("name='RV Aurora'"), is_named);
+    }
+}
+
+#[test]
 fn recovered_messages_can_be_searched_moderated_and_erased() {
     let mut fleet = Fleet::new();
     let first = fleet.say(SHIP, "anchor early");

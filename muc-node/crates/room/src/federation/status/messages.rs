@@ -10,6 +10,7 @@ use warren_model::files::FileId;
 use warren_model::{ArchiveRef, LogKind, Query, QueryResult, RoomId, Seq};
 use warren_xmpp::Content;
 
+use crate::feature::retract;
 use crate::feature::urgent::is_urgent_bytes;
 use crate::federation::FederationState;
 use crate::federation::sequence::digest;
@@ -29,7 +30,7 @@ const POLL_TTL: Duration = Duration::from_mins(2);
 /// What [`warren_xmpp::error::drop_oversized`] and the stream reader put in place of an oversized message.
 const PLACEHOLDER: &[u8] = b"<body>[Not delivered: this message exceeds the size limit of a federated site.]</body>";
 
-/// A user's message that this room shows.
+/// A user's message that this room shows, or a moderation.
 #[derive(Debug)]
 pub(super) struct Logged {
     pub seq: Seq,
@@ -68,9 +69,10 @@ pub(super) enum Lookup {
 impl Lookup {
     fn of(logged: &DecodedRow) -> Self {
         let row = &logged.row;
+        let is_by_person = !row.nick.is_empty() || retract::target_of_row(logged).is_some();
         match &logged.payload {
             Payload::Message(message) if message.retracted.is_some() || is_placeholder(logged) => Self::Removed,
-            Payload::Message(message) if row.kind == LogKind::Message && !row.nick.is_empty() => {
+            Payload::Message(message) if row.kind == LogKind::Message && is_by_person => {
                 let is_urgent = is_urgent_bytes(&message.content);
                 let early_id = if message.early { row.id.clone() } else { None };
                 let files = message.files.clone();
