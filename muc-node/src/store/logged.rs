@@ -59,7 +59,7 @@ fn describe(query: &Query) -> String {
     match query {
         Query::Room { jid, .. } => format!("load {jid}"),
         // Omit the message ids in the query, which a client controls.
-        Query::Find { room, .. } => format!("archive lookup in room {room}"),
+        Query::Find { room, .. } | Query::Related { room, .. } => format!("archive lookup in room {room}"),
         Query::Search(lookup) => format!("search in room {}", lookup.room),
         other => format!("{other:?}"),
     }

@@ -28,6 +28,7 @@ mod import;
 mod memberships;
 mod pairing;
 mod people;
+mod present_state;
 mod releases;
 mod reload;
 mod reordered_offers;

@@ -91,7 +91,7 @@ async fn search_finds_new_and_restored_messages_and_forgets_an_erased_user() -> 
     // No node runs on the backup, so this covers both kinds of erasure.
     for store in [&store, &earlier] {
         ok_on(store, "erase hatter@wonderland.lit --yes").await;
-        for word in ["treacle", "nick:Hatter", "user:hatter@wonderland.lit"] {
+        for word in ["treacle", "nick:hatter", "user:hatter@wonderland.lit"] {
             assert!(!is_indexed(store, word), "{word}");
         }
     }

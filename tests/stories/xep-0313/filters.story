@@ -42,6 +42,7 @@ alice receives
         <validate xmlns='http://jabber.org/protocol/xdata-validate' datatype='xs:string'><open/></validate></field>
       <field type='list-multi' var='{urn:warren:fmuc:0}reactions-to'>
         <validate xmlns='http://jabber.org/protocol/xdata-validate' datatype='xs:string'><open/></validate></field>
+      <field type='boolean' var='{urn:warren:state:0}present'/>
     </x></query></iq>
 
 # One occupant's messages between two ids.

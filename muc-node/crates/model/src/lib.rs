@@ -3,6 +3,7 @@
 //! `crds` builds the configuration, `control` distributes it, `room` produces the rows and `store` persists them. This
 //! crate depends on no other Warren crate and performs no I/O.
 
+pub mod amendment;
 pub mod archive_order;
 mod audience;
 pub mod backlog;

@@ -5,6 +5,7 @@
 
 use jid::BareJid;
 
+use crate::amendment::{Key, Related};
 use crate::backlog::{DeletedBacklog, Owed};
 use crate::config::Retention;
 use crate::files::{FileQuery, FileRow, Usage};
@@ -99,6 +100,16 @@ pub enum Query {
     },
     /// The messages that may match a search. Returns [`QueryResult::Candidates`].
     Search(Lookup),
+    /// The amendments of messages, up to [`MAX_LOG_PAGE_BYTES`] and [`crate::amendment::MAX_AMENDMENT_ROWS`], and further
+    /// messages. It ignores the entries that retention has deleted. Returns [`QueryResult::Related`].
+    Related {
+        /// The room.
+        room: RoomId,
+        /// The keys of the amendments.
+        keys: Vec<Key>,
+        /// The further messages.
+        refs: Vec<ArchiveRef>,
+    },
     /// The sizes of log rows, for enforcing retention. The current subject is omitted, because it is never deleted.
     /// Returns [`QueryResult::RowSizes`].
     RowSizes {
@@ -194,6 +205,8 @@ pub enum QueryResult {
     Log(Vec<LogRow>),
     /// The messages that a search has to check.
     Candidates(Candidates),
+    /// The entries that belong to other messages.
+    Related(Related),
     /// Log rows for a federated room.
     PeerPage {
         /// The rows.

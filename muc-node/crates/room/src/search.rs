@@ -3,6 +3,7 @@
 mod words;
 
 use jid::Jid;
+use warren_model::amendment::author;
 use warren_model::files::FileId;
 use warren_model::search::Term;
 use warren_model::{LogKind, LogRow};
@@ -64,7 +65,8 @@ impl SearchText {
 /// The terms under which the store indexes a log entry.
 pub fn terms_of(row: &LogRow) -> Vec<Term> {
     let Some(document) = Document::of(row) else {
-        return reaction_target(row).iter().map(|id| reaction_term(id)).collect();
+        let reaction = reaction_target(row).map(|id| reaction_term(&id));
+        return reaction.or_else(|| tombstone_term(row)).into_iter().collect();
     };
     let mut terms = Vec::with_capacity(32);
     for word in Words::of(&document.text()).iter() {
@@ -73,6 +75,8 @@ pub fn terms_of(row: &LogRow) -> Vec<Term> {
     terms.push(nick_term(&row.nick));
     terms.extend(row.jid.as_ref().map(user_term));
     terms.extend(document.corrects().map(|name| name.term()));
+    let origin_id = retract::origin_id(&document.content);
+    terms.extend(document.id.iter().chain(&origin_id).map(|id| client_id_term(row, id)));
     // Sorted terms do not reveal the order of the words.
     terms.sort_unstable();
     terms.dedup();
@@ -94,8 +98,20 @@ pub(crate) fn reaction_term(target: &str) -> Term {
     Term::of(&["reacts:", target])
 }
 
+/// The term of the messages that have this `id` attribute or `origin-id`, and the same author as `row`.
+pub(crate) fn client_id_term(row: &LogRow, id: &str) -> Term {
+    Term::of(&["named:", author(row), "/", id])
+}
+
+/// A correction that has outlived its removed original must still find it, or it would take its place.
+fn tombstone_term(row: &LogRow) -> Option<Term> {
+    let Payload::Message(message) = Payload::decode(&row.payload)? else { return None };
+    let id = message.id?;
+    (message.retracted.is_some() && !row.nick.is_empty()).then(|| client_id_term(row, &id))
+}
+
 pub(crate) fn nick_term(nick: &str) -> Term {
-    Term::of(&["nick:", nick])
+    Term::of(&["nick:", &fold_name(nick)])
 }
 
 pub(crate) fn user_term(user: &Jid) -> Term {
@@ -164,7 +180,6 @@ impl<'a> Document<'a> {
     }
 
     fn name(&self, id: &str) -> MessageName {
-        let author = self.row.jid.as_ref().map_or(&*self.row.nick, bare);
-        MessageName { author: author.to_owned(), id: id.to_owned() }
+        MessageName { author: author(self.row).to_owned(), id: id.to_owned() }
     }
 }

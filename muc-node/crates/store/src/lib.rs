@@ -3,9 +3,9 @@
 //! # Contents
 //!
 //! The store holds rooms with their occupants, affiliations, federation state and one log each. It also holds the
-//! configuration objects, and records which log entries have been delivered. Payloads are opaque bytes: this crate
-//! never parses XML. The accounts of direct users are in the same database, and have their own interface ([`accounts`]).
-//! So do uploads and downloads ([`files`]).
+//! configuration objects, and records which log entries have been delivered. Payloads are opaque bytes, except that
+//! the store indexes which message an entry amends. The accounts of direct users are in the same database, and have their
+//! own interface ([`accounts`]). So do uploads and downloads ([`files`]).
 //!
 //! # Writes
 //!
@@ -47,6 +47,7 @@ use warren_model::{
 };
 
 pub mod accounts;
+mod amendments;
 mod bulk_space;
 mod cluster;
 pub mod code;

@@ -5,7 +5,8 @@ mod values;
 use std::fmt::Display;
 use std::time::Instant;
 
-pub use self::values::Conversion;
+use crate::amendments::Backfill;
+use crate::sql::{Columns, Corrupt, Statement};
 
 /// One migration step. All pending steps run in one transaction, and `meta.schema` holds the original version until the last one
 /// has finished.
@@ -13,8 +14,8 @@ pub struct Step {
     /// What the step does, for the process log.
     pub description: &'static str,
     pub sql: &'static str,
-    /// Whether a [`Conversion`] follows the SQL.
-    pub converts_values: bool,
+    /// Starts the conversion that follows the SQL.
+    pub conversion: Option<fn() -> Conversion>,
     /// The [protocol number](warren_model::cluster::NODE_PROTOCOL) that this step introduces. Nodes that do not know
     /// the step can no longer use the store.
     pub protocol: Option<u32>,
@@ -24,12 +25,35 @@ impl Step {
     /// Creates a step that only adds to the schema, so running nodes keep working. If read-only commands query the new
     /// tables or columns, also add a stand-in to `sql/shim.rs`.
     pub const fn new(description: &'static str, sql: &'static str) -> Self {
-        Self { description, sql, converts_values: false, protocol: None }
+        Self { description, sql, conversion: None, protocol: None }
     }
 
     /// Creates the step that introduces a protocol number.
     pub const fn protocol(number: u32, sql: &'static str) -> Self {
-        Self { description: "raise the nodes' protocol number", sql, converts_values: false, protocol: Some(number) }
+        Self { description: "raise the nodes' protocol number", sql, conversion: None, protocol: Some(number) }
+    }
+}
+
+/// The part of a step that SQL cannot express. The backend runs [`Self::queries`], passes the results to
+/// [`Self::convert`], and executes what that returns, until no query is left.
+pub enum Conversion {
+    Values(Box<values::Conversion>),
+    Amendments(Backfill),
+}
+
+impl Conversion {
+    pub fn queries(&self) -> Option<Vec<Statement<'static>>> {
+        match self {
+            Self::Values(values) => values.queries(),
+            Self::Amendments(backfill) => backfill.queries(),
+        }
+    }
+
+    pub fn convert(&mut self, results: Vec<Vec<Columns>>) -> Result<Vec<Statement<'static>>, Corrupt> {
+        match self {
+            Self::Values(values) => values.convert(results),
+            Self::Amendments(backfill) => backfill.convert(results),
+        }
     }
 }
 
@@ -92,8 +116,14 @@ pub const FORGET_DEFAULTS: Step = Step::new(
         WHERE kind <> 2 AND (body NOT LIKE '%"max_bytes":false%' OR body LIKE '%"claim":"Reservation"%')"#,
 );
 
-pub const COMPLETE_VALUES: Step =
-    Step { converts_values: true, ..Step::new("complete old configurations and records", "") };
+pub const COMPLETE_VALUES: Step = Step {
+    conversion: Some(|| Conversion::Values(Box::new(values::Conversion::start()))),
+    ..Step::new("complete old configurations and records", "")
+};
+
+/// The existing blocks lack the ids that clients chose, and have nicknames with their case.
+pub const OUTDATE_SEARCH_INDEX: Step =
+    Step::new("mark the search index as outdated again", "UPDATE search_block SET outdated = true");
 
 pub const STORE_SHARES: Step = Step::new(
     "add the shares of a store that fills up",

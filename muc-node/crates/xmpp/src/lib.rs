@@ -9,6 +9,7 @@
 mod ack;
 pub mod addresses;
 pub mod adhoc;
+pub mod amendment;
 pub mod broadcast;
 mod canon;
 pub mod codec;

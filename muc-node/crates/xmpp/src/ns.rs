@@ -78,6 +78,8 @@ pub const WARREN_ALERTS: &str = "urn:warren:alerts:0";
 pub const REPLY: &str = "urn:xmpp:reply:0";
 /// The numbers of unread messages and mentions in a room.
 pub const WARREN_UNREAD: &str = "urn:warren:unread:0";
+/// Archived messages in their present state.
+pub const WARREN_STATE: &str = "urn:warren:state:0";
 /// Warren's files, which travel with their room.
 pub const WARREN_FILES: &str = "urn:warren:files:0";
 /// Out of Band Data (XEP-0066).

@@ -214,8 +214,9 @@ async fn declaration_stored_by_an_earlier_release_does_not_open_its_room() {
     let lane = store.take_over(Incarnation(1), UnixMs(0)).unwrap().lane;
     store.commit(lane, &[Work::Object { write_id: WriteId(0), object: Box::new(object) }]).unwrap();
     drop(store);
-    // Such a store has not had the step that completes old configurations. The steps from there on can be repeated.
-    rusqlite::Connection::open(site.store_path()).unwrap().execute("UPDATE meta SET schema = 41", []).unwrap();
+    // Such a store has not had the step that completes old configurations. The steps from there on run again.
+    let earlier = "DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; UPDATE meta SET schema = 41";
+    rusqlite::Connection::open(site.store_path()).unwrap().execute_batch(earlier).unwrap();
 
     let node = site.serve();
     let mut link = acceptor.accept(TIMEOUT).await.unwrap();

@@ -4,6 +4,7 @@
 //! only one query at a time. The room also limits the bytes per second that it sends to one user in large responses
 //! (*long replies*). A user's next query waits while that rate limit is exceeded.
 
+mod present;
 mod query;
 mod render;
 mod running;
@@ -292,9 +293,9 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
         return;
     }
     let Some(mut request) = room.features.archive.running.remove(&read) else { return };
-    let Parts { view, features, outbox, .. } = room.split();
+    let Parts { view, federation, features, outbox } = room.split();
     let reader = request.reader().cloned();
-    match request.advance(answer, view) {
+    match request.advance(answer, view, federation) {
         Ok(Some(query)) => {
             features.archive.running.insert(outbox.query_store(Reader::Archive, query), request);
             return;

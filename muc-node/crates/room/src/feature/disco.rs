@@ -179,7 +179,7 @@ fn build_info(view: RoomView<'_>, federation: &FederationState, vcard: &Vcard, r
         Anonymity::NonAnonymous => Some("muc_nonanonymous"),
         Anonymity::SemiAnonymous => Some("muc_semianonymous"),
     };
-    let archive = [ns::MAM, ns::MAM_EXTENDED, ns::FULLTEXT, ns::WARREN_UNREAD];
+    let archive = [ns::MAM, ns::MAM_EXTENDED, ns::FULLTEXT, ns::WARREN_STATE, ns::WARREN_UNREAD];
     let archive = archive.into_iter().filter(|_| !config.archive_disabled);
     let shared = sharing::shared_rooms_field(view.info, federation);
     let features = own.chain(state).chain(anonymity).chain(archive).chain(shared.is_some().then_some(ns::FMUC));

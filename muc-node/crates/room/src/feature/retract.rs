@@ -30,6 +30,8 @@ use crate::room::{Parts, Room};
 use crate::state::{DecodedRow, Entry, HISTORY_WINDOW, Occupants, Outbox, RoomInfo, RoomLog, RoomView, content_len};
 use crate::store_tools::imported_occupant_id;
 
+pub(crate) use warren_xmpp::amendment::retraction_target as target;
+
 pub(crate) use self::hidden::{delete_due_texts, keep_text_for_now};
 pub(crate) use self::targets::Arrival;
 
@@ -178,12 +180,6 @@ enum Search {
     Hidden(Seq),
     /// Finds the log position of the first message within [`RECOVERY_WINDOW_MS`] of the newest one.
     RecoveryStart,
-}
-
-/// The id of the message that `content` retracts. Older clients use the format of XEP-0424 version 0.3.
-pub(crate) fn target(content: &Content) -> Option<Box<str>> {
-    let legacy = || content.find("apply-to", ns::FASTEN).filter(|apply| apply.children().has("retract", ns::RETRACT_0));
-    Some(content.find("retract", ns::RETRACT).or_else(legacy)?.attr("id")?.into())
 }
 
 /// Whether `content` is a correction (XEP-0308) of a message that was retracted or moderated. It would bring the text

@@ -10,6 +10,7 @@ use warren_xmpp::{Content, ns};
 
 use crate::harness::{Effects, RoomHarness, incoming, peer, site};
 
+mod present;
 mod queries;
 mod retraction;
 mod search;

@@ -1,5 +1,6 @@
 //! The conformance suite. Every backend must pass [`suite`] unchanged.
 
+mod amendments;
 mod archive;
 mod backlog;
 pub mod cluster;
@@ -19,6 +20,7 @@ use warren_model::{
     Shard, UnixMs, WriteId,
 };
 
+pub use self::amendments::{check_amendments, write_amendments};
 use self::rows::{
     ALL, EPOCH, NOW, StoreContents, affiliation, bare, key, message, object, occupant, peering, read_contents, room,
     trim, work, work_with_id,
@@ -55,6 +57,8 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
     rooms::history_and_pages_are_limited_in_bytes(&mut fixture.open());
     archive::positions_are_found_by_id_and_time(&mut fixture.open());
     archive::messages_are_read_from_both_ends(&mut fixture.open());
+    amendments::index_of_amendments_follows_the_log(&mut fixture.open());
+    amendments::amendments_are_limited_in_rows_and_bytes(&mut fixture.open());
     lost_commits::commit_after_an_unexpected_batch_is_fenced(&mut fixture.open());
     lost_commits::recreated_store_does_not_reuse_lane_ids(fixture);
     duplicate_log_position_rejects_the_whole_group(&mut fixture.open());

@@ -47,8 +47,7 @@ enum Stage {
     Alerts,
 }
 
-/// The progress of the step. The backend runs [`Self::queries`], passes the results to [`Self::convert`], and executes
-/// what that returns, until no query is left.
+/// The progress of the step.
 #[derive(Debug)]
 pub struct Conversion {
     stage: Stage,

@@ -4,6 +4,7 @@ use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 use jid::BareJid;
+use warren_model::amendment::{Key, MAX_AMENDMENT_ROWS, Related};
 use warren_model::query::Trimmed;
 use warren_model::search::{Candidates, Lookup};
 use warren_model::{
@@ -16,7 +17,7 @@ use crate::search::lookup::MAX_ROWS;
 use crate::types::{counted_bytes, scan_range};
 use crate::{
     ArchiveRef, Backlog, LaneRow, LoadLimits, MAX_LOG_PAGE_BYTES, Query, QueryResult, Reader, RoomSummary, RowSize,
-    Span, StoreError, WrittenRange,
+    Span, StoreError, WrittenRange, amendments,
 };
 
 impl Room {
@@ -59,6 +60,7 @@ impl Model {
                 QueryResult::Log(self.messages(*room, (*after, *before), *back, *max))
             }
             Query::Search(lookup) => QueryResult::Candidates(self.candidates(lookup)),
+            Query::Related { room, keys, refs } => QueryResult::Related(self.related(*room, keys, refs)),
             Query::Trimmed { room } => QueryResult::Trimmed(self.trimmed(*room)),
             Query::RowSizes { room, after, max } => QueryResult::RowSizes(self.row_sizes(*room, *after, *max)),
             Query::OldKeys { room, keep, max } => QueryResult::Position(self.old_keys(*room, *keep, *max)),
@@ -185,6 +187,22 @@ impl Model {
             return rows;
         }
         archived.take(max).take_while(within_limit).map(|row| (**row).clone()).collect()
+    }
+
+    fn related(&self, id: RoomId, keys: &[Key], refs: &[ArchiveRef]) -> Related {
+        let Some(room) = self.rooms.get(&id) else { return Related::default() };
+        let keyed = room.log.range(room.row.low..).filter_map(|(_, row)| Some((amendments::key_of(row)?, &**row)));
+        let mut found: Vec<_> = keyed.filter(|(key, _)| keys.contains(key)).collect();
+        found.sort_unstable_by_key(|(key, row)| (*key, row.seq));
+        let mut bytes = 0;
+        let within_limit = |(_, row): &(Key, &LogRow)| {
+            bytes += row.payload.len();
+            bytes - row.payload.len() < MAX_LOG_PAGE_BYTES
+        };
+        let found = found.into_iter().rev().take(MAX_AMENDMENT_ROWS).take_while(within_limit);
+        let referenced = refs.iter().filter_map(|reference| room.log.get(&self.find(id, reference)?));
+        let referenced = referenced.filter(|row| is_archived(row)).map(|row| (**row).clone());
+        amendments::related(found.map(|(key, row)| (key, row.clone())).collect(), referenced.collect())
     }
 
     /// The model has no search index, so every message is a candidate.

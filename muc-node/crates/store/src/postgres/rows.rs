@@ -7,6 +7,7 @@ use warren_model::{AffiliationRow, FmucKeyRow, Lane, LogRow, OccupantRow, Peerin
 
 use super::group::{Change, Key, RoomChange, Segment, session_key};
 use super::session::{Call, Param};
+use crate::amendments;
 use crate::sql::tables::{Column, Table, names};
 use crate::sql::{Field, Value, destroy, files, int, service_ban, site_recovery, tombstone, write};
 
@@ -58,13 +59,13 @@ static FMUC_KEY: Sql = Sql::new(|| insert::<FmucKeyRow>(&[ROOM, KEY]) + "ON CONF
 /// that number from the writing node's row in the `lane` table, where this transaction has already incremented it. The
 /// last parameter is that row's id.
 static LOG: Sql = Sql::new(|| {
-    let columns = [&[ROOM], LogRow::COLUMNS].concat();
+    let columns = [&[ROOM, ("amends", "int8")], LogRow::COLUMNS].concat();
     let (names, rows, lane) = (names(&columns), unnest(&columns), columns.len() + 1);
     format!(
         "INSERT INTO log ({names}, lane, batch) SELECT w.*, lane.id, lane.batch FROM {rows} AS w, lane WHERE lane.id = ${lane} "
     )
 });
-static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq"));
+static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq") + ", amends = excluded.amends");
 
 /// Builds a bulk `INSERT`. `leading` lists the extra columns that precede the rows' fields.
 fn insert<T: Table>(leading: &[Column]) -> String {
@@ -185,7 +186,8 @@ fn push_by_address<'a>(
 }
 
 fn log<'a>(sql: &'static str, lane: Lane, entries: impl Iterator<Item = (RoomId, &'a LogRow)>) -> Option<Call<'a>> {
-    let mut call = bind_arrays(sql, entries.map(|(room, entry)| row([room.0.into()], entry)))?;
+    let mut call =
+        bind_arrays(sql, entries.map(|(room, entry)| row([room.0.into(), amendments::column(entry)], entry)))?;
     call.params.push(Box::new(int(lane.0)));
     Some(call)
 }

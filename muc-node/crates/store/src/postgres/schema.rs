@@ -16,6 +16,7 @@ use super::read::run_all;
 use super::session::{Call, PgError, Wire};
 use super::write::{begin, end};
 use crate::StoreError;
+use crate::amendments::Backfill;
 use crate::migration::{self, Conversion, Progress, Step, expire_hidden_texts, legacy_rooms};
 use crate::sql::Columns;
 
@@ -84,6 +85,11 @@ const STEPS: &[Step] = &[
     migration::STORE_SHARES,
     Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
+    Step {
+        conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER))),
+        ..Step::new("index corrections, reactions and removals", AMENDMENTS)
+    },
+    migration::OUTDATE_SEARCH_INDEX,
 ];
 
 fn latest_schema() -> u32 {
@@ -284,6 +290,12 @@ const ROUTED_SOURCE_INDEX: &str = "CREATE INDEX routed_source ON routed (source,
 
 // Finds an archived message by the id that another site gave it. Ids are at most 256 bytes long.
 const FOREIGN_IDS: &str = "CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL";
+const AMENDMENTS: &str = "
+ALTER TABLE log ADD COLUMN IF NOT EXISTS amends int8;
+CREATE INDEX IF NOT EXISTS log_amends ON log (room, amends, seq) WHERE amends IS NOT NULL;
+";
+const HAS_AMENDMENT_MARKER: &str = "position('<replace'::bytea IN payload) > 0 \
+    OR position('<reactions'::bytea IN payload) > 0 OR position('retract'::bytea IN payload) > 0";
 const RESERVED_NICK: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS nick text";
 const LAST_NICK: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS last_nick text";
 // Marks affiliations written by an earlier release (see `AffiliationRow::legacy_jid`). The default of `true` also marks
@@ -566,8 +578,8 @@ async fn apply_steps(
     for step in migration::pending(STEPS, meta.schema) {
         progress.step(step);
         wire.script(step.sql).await?;
-        if step.converts_values {
-            let mut conversion = Conversion::start();
+        if let Some(start) = step.conversion {
+            let mut conversion = start();
             while let Some(queries) = conversion.queries() {
                 let writes = conversion.convert(run_all(wire, queries).await?)?;
                 run_all(wire, writes).await?;

@@ -5,7 +5,7 @@
 //! returns every message of a block without postings, and every message after the room's last block.
 //!
 //! Triggers on the log mark a block as `stale` and drop its postings when one of its entries is replaced or deleted.
-//! A block is `outdated` if a migration has marked it, because its terms lack prefixes. It counts as one without
+//! A block is `outdated` if a migration has marked it, because it lacks newer kinds of terms. It counts as one without
 //! postings until the indexer has replaced it.
 
 mod block;

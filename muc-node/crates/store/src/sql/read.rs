@@ -68,6 +68,7 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
             LogRow::read,
         )?),
         Query::Search(lookup) => QueryResult::Candidates(crate::search::lookup::run(db, lookup)?),
+        Query::Related { room, keys, refs } => QueryResult::Related(crate::amendments::read(db, *room, keys, refs)?),
         Query::RowSizes { room, after, max } => {
             QueryResult::RowSizes(select_all(db, row_sizes(*room, *after, *max), row_size)?)
         }

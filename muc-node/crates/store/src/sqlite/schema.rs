@@ -7,6 +7,7 @@ use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
 use super::read::run_all;
 use crate::StoreError;
+use crate::amendments::Backfill;
 use crate::migration::{self, Conversion, Progress, Step, expire_hidden_texts, legacy_rooms};
 use crate::sql::{Corrupt, Schema};
 
@@ -71,6 +72,11 @@ const STEPS: &[Step] = &[
     migration::STORE_SHARES,
     Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
+    Step {
+        conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER))),
+        ..Step::new("index corrections, reactions and removals", AMENDMENTS)
+    },
+    migration::OUTDATE_SEARCH_INDEX,
 ];
 
 /// Returns the schema version after all `STEPS`.
@@ -246,6 +252,18 @@ CREATE TABLE routed (
 const FOREIGN_IDS: &str = "
 CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL;
 ";
+// The trigger now ignores the new column. Otherwise, filling it would delete most of the search index key by key.
+const AMENDMENTS: &str = "
+ALTER TABLE log ADD COLUMN amends INTEGER;
+CREATE INDEX log_amends ON log (room, amends, seq) WHERE amends IS NOT NULL;
+DROP TRIGGER log_updated;
+CREATE TRIGGER log_updated AFTER UPDATE OF kind, jid, nick, payload ON log WHEN 1 IN (old.kind, new.kind) BEGIN
+    UPDATE search_block SET stale = true, postings = NULL, terms = NULL
+    WHERE room = old.room AND block = (old.seq - 1) / 64;
+END;
+";
+const HAS_AMENDMENT_MARKER: &str = "instr(payload, CAST('<replace' AS BLOB)) \
+    OR instr(payload, CAST('<reactions' AS BLOB)) OR instr(payload, CAST('retract' AS BLOB))";
 const RESERVED_NICK: &str = "ALTER TABLE affiliation ADD COLUMN nick TEXT;";
 const LAST_NICK: &str = "ALTER TABLE affiliation ADD COLUMN last_nick TEXT;";
 const LEGACY_JID: &str = "ALTER TABLE affiliation ADD COLUMN legacy_jid INTEGER NOT NULL DEFAULT 1;";
@@ -373,8 +391,8 @@ fn migrate(conn: &mut Connection, path: &Path, found: u32) -> rusqlite::Result<(
 
 fn apply(conn: &Connection, step: &Step) -> rusqlite::Result<()> {
     conn.execute_batch(step.sql)?;
-    if step.converts_values {
-        let mut conversion = Conversion::start();
+    if let Some(start) = step.conversion {
+        let mut conversion = start();
         while let Some(queries) = conversion.queries() {
             let corrupt = |Corrupt(why)| rusqlite::Error::FromSqlConversionFailure(0, Type::Blob, why.into());
             run_all(conn, conversion.convert(run_all(conn, queries)?).map_err(corrupt)?)?;

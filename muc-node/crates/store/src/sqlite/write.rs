@@ -13,7 +13,7 @@ use crate::sql::read::LAST_BATCH;
 use crate::sql::tables::{Table, names};
 use crate::sql::{Statement, Value, destroy, files, int, service_ban, site_recovery, tombstone, write};
 use crate::types::{Spans, lane_after, next_epoch, spans_to_text};
-use crate::{CommitError, Incarnation, Ownership, Work};
+use crate::{CommitError, Incarnation, Ownership, Work, amendments};
 
 type Sql = LazyLock<String>;
 
@@ -22,8 +22,8 @@ static OCCUPANT: Sql =
 static AFFILIATION: Sql = Sql::new(|| insert::<AffiliationRow>(&["room"]) + &AffiliationRow::or_replace("room, jid"));
 static PEERING: Sql = Sql::new(|| insert::<PeeringRow>(&["room"]) + &PeeringRow::or_replace("room, peer"));
 static RECORD: Sql = Sql::new(|| insert::<RecordRow>(&["room"]) + &RecordRow::or_replace("room, key"));
-static LOG: Sql = Sql::new(|| insert::<LogRow>(&["room", "lane", "batch"]));
-static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq"));
+static LOG: Sql = Sql::new(|| insert::<LogRow>(&["room", "lane", "batch", "amends"]));
+static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq") + ", amends = excluded.amends");
 static FMUC_KEY: Sql = Sql::new(|| insert::<FmucKeyRow>(&["room"]) + "ON CONFLICT DO NOTHING");
 static OPEN_LANE: Sql = Sql::new(|| format!("SELECT {LAST_BATCH}, epoch FROM lane WHERE id = ?1 AND open = 1"));
 const SET_LAST_BATCH: &str = "UPDATE lane SET batch = ?2 WHERE id = ?1";
@@ -253,11 +253,11 @@ impl GroupWriter<'_> {
             Row::Record(r) => self.insert(&RECORD, [Value::Int(id)], r),
             Row::RecordGone(key) => self.run("DELETE FROM room_record WHERE room = ?1 AND key = ?2", params![id, key]),
             Row::Log(l) => {
-                self.insert(&LOG, [id, self.lane, self.batch].map(Value::Int), l)?;
+                self.insert_entry(&LOG, id, l)?;
                 self.spans.extend(room, l.seq);
                 Ok(())
             }
-            Row::UpsertLog(l) => self.insert(&PAST, [id, self.lane, self.batch].map(Value::Int), l),
+            Row::UpsertLog(l) => self.insert_entry(&PAST, id, l),
             Row::FmucKey(k) => self.insert(&FMUC_KEY, [Value::Int(id)], k),
             Row::File(file, change) => self.execute_all(files::change(room, file, change)),
             Row::Delivered(remote) => {
@@ -276,6 +276,11 @@ impl GroupWriter<'_> {
 
     fn execute_all(&self, statements: Vec<Statement<'_>>) -> rusqlite::Result<()> {
         statements.into_iter().try_for_each(|statement| self.execute(statement))
+    }
+
+    fn insert_entry(&self, sql: &str, room: i64, entry: &LogRow) -> rusqlite::Result<()> {
+        let [room, lane, batch] = [room, self.lane, self.batch].map(Value::Int);
+        self.insert(sql, [room, lane, batch, amendments::column(entry)], entry)
     }
 
     fn insert<'a, const N: usize>(

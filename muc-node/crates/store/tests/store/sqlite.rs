@@ -38,6 +38,16 @@ fn open_error(path: &Path) -> (StoreError, String) {
 }
 
 #[test]
+fn migration_indexes_the_stored_amendments() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("rooms.db");
+    warren_store::conformance::write_amendments(&mut open(&path).unwrap());
+    let earlier = "DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; UPDATE meta SET schema = 43";
+    Connection::open(&path).unwrap().execute_batch(earlier).unwrap();
+    warren_store::conformance::check_amendments(&mut open(&path).unwrap());
+}
+
+#[test]
 fn writer_uses_wal_with_synchronous_full() {
     let (_dir, path) = temp_store_path();
     let mut store = open(&path).unwrap();
@@ -118,6 +128,7 @@ fn migration_keys_forwarded_stanza_numbers_by_room() {
                   ALTER TABLE affiliation DROP COLUMN last_nick; ALTER TABLE affiliation DROP COLUMN legacy_jid; \
                   ALTER TABLE object DROP COLUMN peer_key; ALTER TABLE object DROP COLUMN peer_key_uid; \
                   DROP INDEX search_block_outdated; ALTER TABLE search_block DROP COLUMN outdated; \
+                  DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; \
                   DROP INDEX object_room; DROP TABLE tombstone; UPDATE meta SET schema = 2; \
                   CREATE TABLE routed (shard INTEGER NOT NULL, source TEXT NOT NULL, n INTEGER NOT NULL, \
                   PRIMARY KEY (shard, source)) WITHOUT ROWID;";

@@ -10,8 +10,9 @@ use warren_xmpp::{ChildRef, Condition, El, ErrorType, ns, rsm};
 use xmpp_parsers::data_forms_validate::{Datatype, Method, Validate};
 use xmpp_parsers::rsm::SetQuery;
 
+use super::present::Selection;
 use super::search::Criterion;
-use crate::search::SearchText;
+use crate::search::{SearchText, fold_name};
 use crate::state::Refusal;
 
 /// The number of messages in a page if the query does not specify one.
@@ -24,6 +25,8 @@ const FULLTEXT_FIELD: &str = "{urn:xmpp:fulltext:0}fulltext";
 const WITHTEXT_FIELD: &str = "withtext";
 /// Selects the reactions (XEP-0444) to the messages with the given stanza ids.
 const REACTIONS_FIELD: &str = "{urn:warren:fmuc:0}reactions-to";
+/// Asks for messages in their present state.
+const PRESENT_FIELD: &str = "{urn:warren:state:0}present";
 
 /// A validated archive query.
 #[derive(Debug)]
@@ -35,6 +38,8 @@ pub(super) struct ArchiveQuery {
     /// and the individually requested messages. [`Page::bounds`] gives the sizes of the first two groups.
     pub ids: Vec<String>,
     pub search: Option<Criterion>,
+    /// Set if the query asks for messages in their present state.
+    pub present: Option<Selection>,
     pub page: Page,
 }
 
@@ -59,6 +64,8 @@ pub(super) struct Page {
 #[derive(Debug)]
 pub(super) enum Author {
     Nick(String),
+    /// A nickname after [`fold_name`].
+    FoldedNick(String),
     User(Jid),
 }
 
@@ -66,8 +73,17 @@ impl Author {
     pub(super) fn wrote(&self, row: &LogRow) -> bool {
         match (self, &row.jid) {
             (Self::Nick(nick), _) => *row.nick == **nick,
+            (Self::FoldedNick(nick), _) => fold_name(&row.nick) == *nick,
             (Self::User(user), Some(jid)) if user.is_bare() => jid.to_bare() == user.to_bare(),
             (Self::User(user), jid) => Some(user) == jid.as_ref(),
+        }
+    }
+
+    /// Makes a nickname match in any case and with any accents, unless it has only punctuation.
+    fn folded(self) -> Self {
+        match &self {
+            Self::Nick(nick) if !fold_name(nick).is_empty() => Self::FoldedNick(fold_name(nick)),
+            _ => self,
         }
     }
 }
@@ -87,7 +103,9 @@ pub(super) fn filter_form() -> El {
         .map(|var| El::typed(Field { validate: Some(open.clone()), ..Field::new(var, FieldType::ListMulti) }));
     let text_fields = ["start", "end", "before-id", "after-id", FULLTEXT_FIELD, WITHTEXT_FIELD]
         .map(|var| El::new("field").attr("var", var));
-    El::typed(form(ns::MAM, [Field::new("with", FieldType::JidSingle)])).children(text_fields).children(id_fields)
+    let present = El::new("field").attr("var", PRESENT_FIELD).attr("type", "boolean");
+    let form = El::typed(form(ns::MAM, [Field::new("with", FieldType::JidSingle)]));
+    form.children(text_fields).children(id_fields).child(present)
 }
 
 impl ArchiveQuery {
@@ -98,6 +116,7 @@ impl ArchiveQuery {
         let (mut lower, mut upper, mut selected) = (Vec::new(), Vec::new(), Vec::new());
         let mut words = Vec::new();
         let mut targets = Vec::new();
+        let mut is_present = false;
         for Field { var, mut values, .. } in query.form.into_iter().flat_map(|form| form.fields) {
             values.retain(|value| !value.trim().is_empty());
             let Some(first) = values.first() else { continue };
@@ -113,6 +132,7 @@ impl ArchiveQuery {
                 "ids" => selected.extend(values),
                 FULLTEXT_FIELD | WITHTEXT_FIELD => words.extend(values),
                 REACTIONS_FIELD => targets.extend(values),
+                PRESENT_FIELD => is_present = is_true(first),
                 _ => {
                     let text = "unsupported filter: use with, start, end, before-id, after-id, ids or withtext";
                     return Err((ErrorType::Cancel, Condition::FeatureNotImplemented, text));
@@ -132,6 +152,9 @@ impl ArchiveQuery {
         if lower.len() + upper.len() + selected.len() + targets.len() > MAX_PAGE_SIZE {
             return Err(bad_request("a query may name at most 100 ids"));
         }
+        if is_present && (index.is_some() || counts_only || !targets.is_empty()) {
+            return Err(bad_request("a query for present states cannot count, nor use index or reactions-to"));
+        }
         // If the query selects messages by id and sets no `max`, make the page large enough for all of them.
         let default_max = if selected.is_empty() { DEFAULT_PAGE_SIZE } else { MAX_PAGE_SIZE };
         let page = Page {
@@ -140,16 +163,21 @@ impl ArchiveQuery {
             backwards,
             max: max.unwrap_or(default_max).min(MAX_PAGE_SIZE),
             index: index.or(counts_only.then_some(0)),
-            author: by,
+            author: if is_present { by.map(Author::folded) } else { by },
             bounds: (lower.len(), upper.len()),
         };
         let search = match (words.is_empty(), targets.is_empty()) {
-            (true, true) => None,
+            (true, true) => (is_present && page.author.is_some()).then_some(Criterion::Author),
             (false, true) => Some(Criterion::Text(SearchText::parse(&words.join(" ")).map_err(bad_request)?)),
             (true, false) => Some(Criterion::ReactionsTo(targets)),
             (false, false) => return Err(bad_request("reactions have no text: use either reactions-to or a search")),
         };
-        Ok(Self { start, end, ids: [lower, upper, selected].concat(), search, page })
+        let present = is_present.then_some(match (words.is_empty(), selected.is_empty()) {
+            (false, _) => Selection::Current,
+            (true, false) => Selection::Any,
+            (true, true) => Selection::Original,
+        });
+        Ok(Self { start, end, ids: [lower, upper, selected].concat(), search, present, page })
     }
 }
 

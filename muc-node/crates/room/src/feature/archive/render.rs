@@ -9,7 +9,7 @@ use crate::render::{DELAY_THRESHOLD, Item, delay};
 use crate::state::{DecodedRow, RoomView};
 use crate::{attachment, mention, notice};
 
-/// Renders one archive result. `full` adds the author's real JID (XEP-0313 5.1.2).
+/// Renders one archive result, with `annotation` after the message. `full` adds the author's real JID (XEP-0313 5.1.2).
 pub(super) fn render_archive_result(
     view: RoomView<'_>,
     logged: &DecodedRow,
@@ -17,6 +17,7 @@ pub(super) fn render_archive_result(
     reader: &Jid,
     queryid: Option<&str>,
     full: bool,
+    annotation: Option<El>,
 ) -> Template {
     let id = view.info.id_of(&logged.row);
     let nick = view.occupants.nick_of(reader).map(|nick| &**nick);
@@ -24,7 +25,8 @@ pub(super) fn render_archive_result(
     let result = El::ns("result", ns::MAM)
         .attr_opt("queryid", queryid)
         .attr("id", &id)
-        .child(render_forwarded(view, &id, logged, message, &mentions, full));
+        .child(render_forwarded(view, &id, logged, message, &mentions, full))
+        .children(annotation);
     StanzaWriter::new(MessageType::Unspecified).from(view.info.jid().as_str()).el(result).finish()
 }
 

@@ -1,6 +1,6 @@
 //! Collects one page of an archive query, in as many store reads as it takes.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use jid::Jid;
 use warren_model::query::MAX_SCAN_POSITIONS;
@@ -10,6 +10,7 @@ use xmpp_parsers::mam::Fin;
 use xmpp_parsers::rsm::{First, SetResult};
 
 use super::may_read;
+use super::present::Present;
 use super::query::{ArchiveQuery, Author, Page, Requester};
 use super::render::render_archive_result;
 use super::search::Search;
@@ -36,6 +37,7 @@ pub(super) struct RunningQuery {
     /// `None` for a metadata request, which needs only the first and the last message.
     page: Option<Page>,
     search: Option<Search>,
+    present: Option<Box<Present>>,
     /// The start and the exclusive end of the requested time.
     period: (UnixMs, UnixMs),
     /// The ranges that remain to be scanned, in order.
@@ -67,6 +69,7 @@ impl RunningQuery {
             is_moderator: requester.is_moderator,
             page: None,
             search: None,
+            present: None,
             period: (UnixMs(0), UnixMs(u64::MAX)),
             scans: VecDeque::new(),
             found: Vec::new(),
@@ -78,12 +81,13 @@ impl RunningQuery {
         };
         let whole_archive = [UnixMs(0), UnixMs(u64::MAX)].map(ArchiveRef::Since);
         let mut refs = whole_archive.to_vec();
-        if let Some(ArchiveQuery { start, end, ids, search, page }) = query {
+        if let Some(ArchiveQuery { start, end, ids, search, present, page }) = query {
             refs = [start, end].map(ArchiveRef::Since).into();
             refs.extend(ids.iter().map(|id| federation.lookup_key(id, view.info)));
             request.period = (start, end);
             request.page = Some(page);
-            request.search = search.map(Search::new);
+            request.search = search.map(|criterion| Search::new(criterion, present.is_none()));
+            request.present = present.map(|selection| Box::new(Present::new(selection)));
         }
         // A lookup skips expired entries by itself. That saves a read in each of the rooms that a user searches.
         if request.search.is_some() && refs == whole_archive {
@@ -99,19 +103,55 @@ impl RunningQuery {
     }
 
     /// Handles the result of the latest store read. Returns the next read, or `None` if the page is finished.
-    pub(super) fn advance(&mut self, answer: &mut QueryResult, view: RoomView<'_>) -> Result<Option<Query>, Refusal> {
-        if let (Some(_), Some(reader)) = (&self.search, &self.head.from) {
-            // A search can take many reads, and the user may have lost access meanwhile.
+    pub(super) fn advance(
+        &mut self,
+        answer: &mut QueryResult,
+        view: RoomView<'_>,
+        federation: &FederationState,
+    ) -> Result<Option<Query>, Refusal> {
+        if (self.search.is_some() || self.present.is_some())
+            && let Some(reader) = &self.head.from
+        {
+            // Such a query can take many reads, and the user may have lost access meanwhile.
             may_read(view, reader).map_err(|reason| (ErrorType::Auth, Condition::Forbidden, reason))?;
         }
+        let is_handled = self.present.as_mut().is_some_and(|present| present.on_read(answer, view));
+        let mut batch = if is_handled { None } else { self.advance_scan(answer, view)? };
+        if let Some(present) = &mut self.present {
+            if let Some(batch) = batch {
+                present.examine(batch, self.scans.front().map_or(0, |scan| scan.max), view);
+            }
+            if let Some(query) = present.next_read(view, federation) {
+                return Ok(Some(query));
+            }
+            batch = present.take_batch();
+        }
+        if let Some(batch) = batch {
+            self.collect(batch, view.info);
+        }
+        Ok(self.next_read(view).or_else(|| {
+            let present = self.present.as_mut()?;
+            present.complete(&self.found[..self.found.len().min(self.page.as_ref()?.max)]);
+            present.next_read(view, federation)
+        }))
+    }
+
+    fn advance_scan(&mut self, answer: &mut QueryResult, view: RoomView<'_>) -> Result<Option<Batch>, Refusal> {
         let author = self.page.as_ref().and_then(|page| page.author.as_ref());
-        let batch = match (answer, self.scans.front(), &mut self.search) {
-            (QueryResult::Positions(found), ..) => {
-                let Some(found) = found.iter().copied().collect::<Option<Vec<_>>>() else {
+        Ok(match (answer, self.scans.front(), &mut self.search) {
+            (QueryResult::Positions(positions), ..) => {
+                // The start and the end of the period precede the bounds.
+                let bounds = 2 + self.page.as_ref().map_or(0, |page| page.bounds.0 + page.bounds.1);
+                let required = if self.present.is_some() { bounds } else { positions.len() };
+                if positions.iter().take(required).any(Option::is_none) {
                     let text = "the query refers to a message that is not in the archive";
                     return Err((ErrorType::Cancel, Condition::ItemNotFound, text));
-                };
-                self.scans = plan_scans(self.page.as_ref(), &found, self.period, view);
+                }
+                let found: Vec<_> = positions.iter().copied().flatten().collect();
+                let lacks_all_selected = found.len() == bounds && positions.len() > bounds;
+                if !lacks_all_selected {
+                    self.scans = plan_scans(self.page.as_ref(), &found, self.period, view);
+                }
                 None
             }
             (QueryResult::Log(rows), Some(scan), None) => {
@@ -121,11 +161,7 @@ impl RunningQuery {
                 search.advance(candidates, *scan, author, view)
             }
             _ => None,
-        };
-        if let Some(batch) = batch {
-            self.collect(batch, view.info);
-        }
-        Ok(self.next_read(view))
+        })
     }
 
     fn next_read(&mut self, view: RoomView<'_>) -> Option<Query> {
@@ -145,7 +181,14 @@ impl RunningQuery {
         }
         let is_counting = self.page.as_ref().is_some_and(|page| page.index.is_some());
         let Scan { after, before, backwards, max, filters_time } = scan;
-        let max = if author.is_some() || is_counting || filters_time { SCAN_BATCH_ROWS } else { max };
+        let max = if author.is_some() || is_counting || filters_time {
+            SCAN_BATCH_ROWS
+        } else if self.present.is_some() {
+            // Amendments are no results. The more of them the scan has met, the further it reads ahead.
+            SCAN_BATCH_ROWS.min(max + max / 2 + self.scanned_rows.saturating_sub(self.found.len()))
+        } else {
+            max
+        };
         Some(Query::Messages { room: view.info.id(), after, before, backwards, max })
     }
 
@@ -212,11 +255,26 @@ impl RunningQuery {
             let text = "this index is too far into the archive: page with before or after instead";
             return outbox.refuse(&self.head, ErrorType::Cancel, Condition::FeatureNotImplemented, text);
         }
-        let has_more = match page.index {
+        let mut has_more = match page.index {
             Some(index) => self.matches > index.saturating_add(self.found.len()),
             None => self.found.len() > page.max,
         };
         self.found.truncate(page.max);
+        let mut states = BTreeMap::new();
+        if let Some(present) = &self.present {
+            let reader = to.to_bare();
+            let mut bytes = 0;
+            for row in &self.found {
+                let parts = present.parts(row.seq, &reader, view);
+                bytes += parts.iter().map(|part| part.logged.row.payload.len()).sum::<usize>();
+                if bytes > view.info.max_history_bytes() && !states.is_empty() {
+                    has_more = true;
+                    break;
+                }
+                states.insert(row.seq, parts);
+            }
+            self.found.truncate(states.len());
+        }
         self.found.sort_by_cached_key(|row| view.log.order().rank(row.seq));
         let complete = !has_more && !self.truncated && self.stopped_at.is_none();
         let is_whole_result = complete && page.bounds == (0, 0);
@@ -237,16 +295,20 @@ impl RunningQuery {
         if page.flip {
             self.found.reverse();
         }
-        for logged in self.found.into_iter().filter_map(DecodedRow::decode) {
+        let mut push = |logged: &DecodedRow, annotation| {
             if let Payload::Message(message) = &logged.payload {
-                chunks.push(&render_archive_result(
-                    view,
-                    &logged,
-                    message,
-                    &to,
-                    page.queryid.as_deref(),
-                    self.is_moderator || !view.info.is_anonymous(&logged),
-                ));
+                let full = self.is_moderator || !view.info.is_anonymous(logged);
+                let queryid = page.queryid.as_deref();
+                chunks.push(&render_archive_result(view, logged, message, &to, queryid, full, annotation));
+            }
+        };
+        for row in self.found {
+            if let Some(parts) = states.remove(&row.seq) {
+                for part in parts {
+                    push(part.logged, part.annotation);
+                }
+            } else if let Some(logged) = DecodedRow::decode(row) {
+                push(&logged, None);
             }
         }
         let chunks = chunks.finish();

@@ -1,4 +1,5 @@
-//! The filters of an archive query that use the search index: full text (XEP-0431), and the targets of reactions.
+//! The filters of an archive query that use the search index: full text (XEP-0431), authors, and the targets of
+//! reactions.
 //!
 //! A search alternates between two lookups. The first finds messages with the text. The second finds their corrections,
 //! because only the newest version of a message is a result.
@@ -20,6 +21,8 @@ pub(super) enum Criterion {
     Text(SearchText),
     /// The reactions to the messages with these stanza ids.
     ReactionsTo(Vec<String>),
+    /// Every message of the query's author.
+    Author,
 }
 
 impl Criterion {
@@ -29,6 +32,7 @@ impl Criterion {
             Self::Text(text) if text.matches(row) => Some(Document::of(row)?.names()),
             Self::Text(_) => None,
             Self::ReactionsTo(ids) => ids.contains(&reaction_target(row)?.into_string()).then(Vec::new),
+            Self::Author => Document::of(row).map(|_| Vec::new()),
         }
     }
 }
@@ -37,6 +41,8 @@ impl Criterion {
 #[derive(Debug)]
 pub(super) struct Search {
     criterion: Criterion,
+    /// False if the caller decides which version of a message is the newest.
+    checks_corrections: bool,
     /// Multiplies the size of a lookup. It grows while the page is not full.
     stride: usize,
     unchecked: Option<Unchecked>,
@@ -53,8 +59,8 @@ struct Unchecked {
 }
 
 impl Search {
-    pub(super) fn new(criterion: Criterion) -> Self {
-        Self { criterion, stride: 1, unchecked: None }
+    pub(super) fn new(criterion: Criterion, checks_corrections: bool) -> Self {
+        Self { criterion, checks_corrections, stride: 1, unchecked: None }
     }
 
     /// The next store read.
@@ -75,6 +81,7 @@ impl Search {
         let (terms, mode) = match &self.criterion {
             Criterion::Text(text) => (text.terms().chain(author.map(author_term)).collect(), Match::All),
             Criterion::ReactionsTo(ids) => (ids.iter().map(|id| reaction_term(id)).collect(), Match::Any),
+            Criterion::Author => (author.map(author_term).into_iter().collect(), Match::All),
         };
         let wanted = max.saturating_mul(self.stride);
         Query::Search(Lookup { room, terms, mode, after, before, backwards, wanted })
@@ -127,7 +134,7 @@ impl Search {
             if author.is_none_or(|author| author.wrote(row))
                 && let Some(names) = self.criterion.check(row)
             {
-                matches.push((row.clone(), names));
+                matches.push((row.clone(), if self.checks_corrections { names } else { Vec::new() }));
                 if matches.len() == wanted {
                     reached = row.seq;
                     break;
@@ -166,7 +173,7 @@ fn scanned_rows(candidates: &Candidates) -> usize {
 
 fn author_term(author: &Author) -> Term {
     match author {
-        Author::Nick(nick) => nick_term(nick),
+        Author::Nick(nick) | Author::FoldedNick(nick) => nick_term(nick),
         Author::User(user) => user_term(user),
     }
 }

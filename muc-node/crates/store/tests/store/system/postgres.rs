@@ -44,6 +44,17 @@ fn create_room(store: &mut Postgres) {
 }
 
 #[test]
+fn migration_indexes_the_stored_amendments_and_can_be_repeated() {
+    let (dsn, name) = database();
+    warren_store::conformance::write_amendments(&mut open(&dsn).unwrap());
+    sql(&name, "ALTER TABLE log DROP COLUMN amends");
+    for _ in 0..2 {
+        sql(&name, "UPDATE meta SET schema = 48");
+        warren_store::conformance::check_amendments(&mut open(&dsn).unwrap());
+    }
+}
+
+#[test]
 fn room_list_finds_declarations_by_index() {
     let (dsn, name) = database();
     let mut store = open(&dsn).unwrap();
