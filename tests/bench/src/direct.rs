@@ -7,7 +7,8 @@ mod capacity;
 mod everyday;
 mod irc;
 mod load;
-pub mod previous;
+pub mod present;
+mod previous;
 mod search;
 mod server;
 mod uploads;
@@ -23,6 +24,8 @@ use server::{Product, Server};
 /// The names that select these benchmarks on the command line. The first selects all of them.
 pub const NAMES: [&str; 6] =
     ["direct", "direct-everyday", "direct-cpu", "direct-latency", "direct-memory", "direct-isolation"];
+/// The names of the benchmarks of the query for present states. The first selects all of them.
+pub const PRESENT_NAMES: [&str; 3] = ["present", "present-sqlite", "present-postgres"];
 /// The names of the search benchmarks. The first selects all of them.
 pub const SEARCH_NAMES: [&str; 4] = ["search", "search-sqlite", "search-postgres", "search-indexing"];
 /// The names of the upload benchmarks. The first selects all of them.
@@ -48,6 +51,7 @@ const THROUGHPUT_TIME: Duration = Duration::from_secs(5);
 pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
     let [_, everyday, cpu, latency, memory, isolation] = NAMES.map(|name| wanted(name) || wanted(NAMES[0]));
     let [_, sqlite, postgres, indexing] = SEARCH_NAMES.map(|name| wanted(name) || wanted(SEARCH_NAMES[0]));
+    let [_, sqlite_present, postgres_present] = PRESENT_NAMES.map(|name| wanted(name) || wanted(PRESENT_NAMES[0]));
     let [_, sqlite_uploads, postgres_uploads] = UPLOAD_NAMES.map(|name| wanted(name) || wanted(UPLOAD_NAMES[0]));
     capacity::raise_open_file_limit()?;
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
@@ -80,6 +84,12 @@ pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
             for (label, layout, limit) in INDEXING_CASES {
                 bounds.push(search::indexing(label, layout, limit).await?);
             }
+        }
+        if sqlite_present {
+            bounds.push(present::on_sqlite().await?);
+        }
+        if postgres_present {
+            bounds.push(present::on_postgres().await?);
         }
         if sqlite_uploads {
             bounds.extend(uploads::on_sqlite().await?);

@@ -124,6 +124,7 @@ fn measure() -> Result<Vec<Bound>> {
     known.extend(alerts::NAMES);
     known.extend(direct::NAMES);
     known.extend(direct::SEARCH_NAMES);
+    known.extend(direct::PRESENT_NAMES);
     known.extend(direct::UPLOAD_NAMES);
     known.extend(equal_sites::NAMES);
     known.extend(link::names());

@@ -12,7 +12,7 @@ use warren_room::payload::{Message, Payload};
 use warren_room::search::terms_of;
 use warren_store::{Backend, Options, Postgres, PostgresOptions, SearchIndex, Sqlite, Work};
 use warren_test_postgres::Server as Database;
-use warren_testkit::direct::{DOMAIN, DirectConfig, SERVICE, Socket};
+use warren_testkit::direct::{DOMAIN, DirectConfig, DirectNode, SERVICE, Socket};
 
 use super::load::{Layout, Users, wait_until_idle};
 use super::server::{Product, Server, room_jid};
@@ -72,7 +72,12 @@ pub async fn latency_on_postgres() -> Result<Bound> {
     latency("p95 of search in ms, 1,000,000 messages, PostgreSQL", Some(Database::shared().database_url()?)).await
 }
 
-async fn latency(label: &'static str, database: Option<String>) -> Result<Bound> {
+/// Starts a node whose rooms have the logs that `fill` has written. Also returns the time that indexing them took.
+pub async fn start_with_archive(
+    database: Option<String>,
+    rooms: u32,
+    fill: impl FnOnce(&mut dyn Backend) -> Result<()>,
+) -> Result<(DirectNode, Duration)> {
     let mut config = DirectConfig::default()
         .service("archive: {maxMessages: 0, maxBytes: 0}")
         .service(
@@ -80,7 +85,7 @@ async fn latency(label: &'static str, database: Option<String>) -> Result<Bound>
                   sentBytesPerSecond: 100000000, presencesPerMinute: 10000}",
         )
         .clients("limits: {inputBytesPerSecond: 10000000}");
-    for room in 0..ROOMS {
+    for room in 0..rooms {
         writeln!(config.manifests, "apiVersion: warren.chat/v1alpha1\nkind: FederatedRoom")?;
         writeln!(config.manifests, "metadata: {{name: room{room}}}\nspec: {{serviceRef: {{name: rooms}}}}\n---")?;
     }
@@ -89,7 +94,7 @@ async fn latency(label: &'static str, database: Option<String>) -> Result<Bound>
     }
     let mut node = config.start().await?;
     let mut client = node.login("alice").await?;
-    for room in 0..ROOMS {
+    for room in 0..rooms {
         client.join(&room_jid(room), "Alice").await?;
     }
     client.close().await?;
@@ -111,9 +116,14 @@ async fn latency(label: &'static str, database: Option<String>) -> Result<Bound>
         anyhow::Ok(())
     };
     tokio::task::spawn_blocking(build).await??;
-    let mut figures = format!("indexed in {:.0?}", started.elapsed());
-
+    let indexing_time = started.elapsed();
     node.start_again().await?;
+    Ok((node, indexing_time))
+}
+
+async fn latency(label: &'static str, database: Option<String>) -> Result<Bound> {
+    let (node, indexing_time) = start_with_archive(database, ROOMS, fill).await?;
+    let mut figures = format!("indexed in {indexing_time:.0?}");
     let mut socket = node.login("alice").await?.into_socket();
     // This loads the rooms, as a client's unread counts do.
     search(&mut socket, 0..ROOMS, "w1", 1).await?;
