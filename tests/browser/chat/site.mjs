@@ -119,25 +119,32 @@ export class Site {
     this.#write(documents);
   }
 
+  /** Lets the link between sites use TLS from the next start. Returns the certificate of the sites' CA. */
+  async addCertificate() {
+    const { domain, directory } = this;
+    const ca = path.join(directory, "../ca");
+    if (!fs.existsSync(`${ca}.crt`)) await issueCertificate(ca, "Sites");
+    const extensions = ["-addext", `subjectAltName=DNS:rooms.${domain}`, "-addext", "basicConstraints=CA:FALSE"];
+    await issueCertificate(`${directory}/s2s`, domain, "-CA", `${ca}.crt`, "-CAkey", `${ca}.key`, ...extensions);
+    this.#certificateFlags = [`--s2s-cert=${directory}/s2s.crt`, `--s2s-key=${directory}/s2s.key`];
+    return fs.readFileSync(`${ca}.crt`, "utf8");
+  }
+
   /**
    * Replaces the manifests with those of one of several equal sites, for the next start.
    * @param {Site[]} sites
    * @param {Record<string, object>} rooms The spec of each room.
    */
   async configureEqual(sites, rooms) {
-    const { domain, directory } = this;
-    const ca = path.join(directory, "../ca");
-    if (!fs.existsSync(`${ca}.crt`)) await issueCertificate(ca, "Equal sites");
-    const extensions = ["-addext", `subjectAltName=DNS:rooms.${domain}`, "-addext", "basicConstraints=CA:FALSE"];
-    await issueCertificate(`${directory}/s2s`, domain, "-CA", `${ca}.crt`, "-CAkey", `${ca}.key`, ...extensions);
-    this.#certificateFlags = [`--s2s-cert=${directory}/s2s.crt`, `--s2s-key=${directory}/s2s.key`];
+    const { domain } = this;
+    const ca = await this.addCertificate();
     const entries = sites.map((site) => ({
       name: site.name,
       domain: `rooms.${site.domain}`,
       address: `127.0.0.1:${site.ports.link}`,
       url: site.url,
     }));
-    const stringData = { token: WEBHOOK_TOKEN, ca: fs.readFileSync(`${ca}.crt`, "utf8") };
+    const stringData = { token: WEBHOOK_TOKEN, ca };
     this.#write([
       manifest("MucService", "chat", {
         domain: `rooms.${domain}`,
