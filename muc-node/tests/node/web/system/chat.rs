@@ -69,6 +69,7 @@ stories! {
     everyday {
         message_box_formats_text,
         show_an_outage,
+        double_click_uses_a_link_once,
     }
     files {
         files_reach_the_other_site,
