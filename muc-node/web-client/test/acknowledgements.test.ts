@@ -3,7 +3,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "ltx";
 import { acknowledgementsOf, awaitedMentions } from "../src/state/acknowledgements";
-import { History } from "../src/state/history";
 import { buildTranscript } from "../src/state/transcript";
 import { parseEntry } from "../src/xmpp/entry";
 import * as ns from "../src/xmpp/ns";
@@ -44,25 +43,5 @@ test("only a check mark and a thumb acknowledge", () => {
       .flatMap(acknowledgementsOf)
       .map(({ id }) => id),
     emojis.slice(3),
-  );
-});
-
-test("reactions beyond the window are read page by page, and do not replace a newer one", async () => {
-  const pages = [
-    { entries: [], complete: false, last: "far" },
-    { entries: [reaction("1", "bob"), reaction("2", "carl")], complete: true },
-  ];
-  const cursors: unknown[] = [];
-  const history = new History(
-    (cursor) => Promise.resolve(pages[cursors.push(cursor) - 1] ?? assert.fail("one query too many")),
-    () => {},
-    [urgent()],
-  );
-  history.receive(reaction("3", "carl", ""));
-  await Promise.all([history.loadAnswers(), history.loadAnswers()]);
-  assert.deepEqual(cursors, [{ after: "u" }, { after: "far" }]);
-  assert.deepEqual(
-    history.messages.flatMap(acknowledgementsOf).map(({ nick }) => nick),
-    ["bob"],
   );
 });

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parse } from "ltx";
-import { History } from "../src/state/history";
 import { isEvent, isPage, parseEntry } from "../src/xmpp/entry";
 import { Failure } from "../src/xmpp/link";
 import * as ns from "../src/xmpp/ns";
@@ -84,7 +83,7 @@ test("a storm causes one request, and further rows are read in pages", async () 
   const { link, room, requests } = await pagedRoom(Array<string>(500).fill("paging"));
   for (let id = 2; id < 400; id++) link.deliver(groupchat(String(id), "hook", element("firing")));
   await room.alerts.load();
-  assert.deepEqual([requests.length, room.unread.count, room.history.entries.length], [2, 1, 2]);
+  assert.deepEqual([requests.length, room.unread.count, room.history.messages.length], [2, 1, 1]);
   room.alerts.show(520);
   await room.alerts.load();
   assert.deepEqual([requests.length, room.alerts.listing.rows.length], [5, 500]);
@@ -147,30 +146,6 @@ test("a message about alerts that the room does not track is plain", () => {
   const untracked = entry(element("firing", ""));
   assert.deepEqual([isPage(untracked), untracked.isCard], [false, undefined]);
   assert.equal(isPage(entry(element("firing", "") + element("urgent", "id='0'"))), true);
-});
-
-test("hidden entries neither fill the window nor end a load", async () => {
-  const log = Array.from({ length: 2002 }, (_, id) =>
-    parseEntry(parse(groupchat(String(id), "hook", id % 1001 === 0 ? "<body>Down</body>" : element("firing"))), 0),
-  );
-  const history = new History(
-    async (cursor, max) => {
-      const isBackwards = "before" in cursor;
-      const range = isBackwards
-        ? log.slice(0, Number(cursor.before || log.length))
-        : log.slice(Number(cursor.after || -1) + 1);
-      return { entries: isBackwards ? range.slice(-max) : range.slice(0, max), complete: range.length <= max };
-    },
-    () => {},
-  );
-  const shown = () => history.messages.map(({ id }) => id);
-  await history.loadLatest();
-  assert.deepEqual(shown(), ["1001"]);
-  await history.loadOlder();
-  assert.deepEqual([shown(), history.atStart, history.atEnd, history.lastId], [["0", "1001"], true, true, "2001"]);
-  history.clear();
-  await history.loadAround("500");
-  assert.deepEqual([history.has("500"), history.shownFor("500")], [true, "1001"]);
 });
 
 test("a hand-over updates the person on call, also without its message, and cannot be edited", async () => {

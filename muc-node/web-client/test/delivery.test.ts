@@ -112,3 +112,26 @@ test("an urgent message with @name wakes only that person", async () => {
   );
   assert.deepEqual(titles, ["Urgent for you · bob in lobby", "Urgent · bob in lobby"]);
 });
+
+test("the user's own deletion, moderation or reaction has a mark, and that of another person has none", async () => {
+  const retract = (id: string, by = "") =>
+    `<retract xmlns='${ns.RETRACT}' id='${id}'>${by && `<moderated xmlns='${ns.MODERATE}'><occupant-id xmlns='${ns.OCCUPANT_ID}' id='${by}'/></moderated>`}</retract>`;
+  const withdrawal = `<reactions xmlns='${ns.REACTIONS}' id='other'/>`;
+  for (const [nick, content, expected] of [
+    ["me", retract("m0"), ["m0 deletion"]],
+    ["", retract("other", "me"), ["other deletion"]],
+    ["me", withdrawal, ["other reaction"]],
+    ["", retract("m0", "bob"), []],
+    ["bob", withdrawal, []],
+  ] as const) {
+    const { link, room, markAt } = await afterSending();
+    link.deliver(groupchat("change", nick, content));
+    markAt(0);
+    room.delivery.receive(parse(delivery("state='waiting' link='unreachable'").replace("m0", "change")), 0);
+    const marked = room.history.messages.filter((message) => room.delivery.of(message).mark);
+    assert.deepEqual(
+      marked.map((message) => `${message.id} ${room.delivery.of(message).subject}`),
+      expected,
+    );
+  }
+});

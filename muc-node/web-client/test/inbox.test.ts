@@ -4,6 +4,7 @@ import type { Room } from "../src/state/room";
 import * as ns from "../src/xmpp/ns";
 import { urgencyHeader } from "../src/xmpp/outgoing";
 import { attr, type Element } from "../src/xmpp/stanza";
+import { Log } from "./log";
 import { groupchat, inRoom, ROOM, settle } from "./support";
 
 const mention = (id: string, attributes = "id='me'") =>
@@ -102,4 +103,22 @@ test("deep counts cover each message once", async () => {
     assert.deepEqual(pending(room), ["1"]);
   }
   assert.deepEqual(starts, ["", "5000"]);
+});
+
+test("a mention shows its present text, live and after a reconnect", async () => {
+  const { link, client, room } = await inRoom();
+  const log = new Log();
+  const message = log.write("bob", "@me deck 3", `<mention xmlns='${ns.NOTICE}' id='me'/>`);
+  const texts = () => room.inbox.pending.map(({ entry }) => entry?.text);
+  link.deliver(log.stanza(message.id), log.stanza(log.correct(message, "@me deck 4")));
+  assert.deepEqual(texts(), ["@me deck 4"]);
+
+  client.onOffline();
+  log.correct(message, "@me deck 5");
+  link.respond = () => `<unread>${item(message.id)}</unread>`;
+  await Promise.all([room.enter(), link.acceptJoin()]);
+  link.listen = (listener) => log.listen(listener);
+  link.request = (type, to, query) => log.request(type, to, query);
+  await room.inbox.load(room.inbox.pending);
+  assert.deepEqual(texts(), ["@me deck 5"]);
 });

@@ -53,7 +53,7 @@ test("an open room reads its archive again after a recovery", async () => {
   room.history.atStart = room.history.atEnd = true;
   link.deliver(groupchat("1", "bob", "<body>hello</body>"));
   link.deliver(groupchat("2", "", `<body>Recovered</body><notice xmlns='${ns.NOTICE}' type='recovered'/>`));
-  assert.deepEqual([room.history.atStart, room.history.atEnd, room.history.entries], [false, false, []]);
+  assert.deepEqual([room.history.isStale, room.history.atEnd], [true, false]);
 });
 
 test("a bookmark does not re-create its room", async () => {
@@ -204,4 +204,19 @@ test("another device moves the read position only forwards", async () => {
     await settle();
     assert.deepEqual([room.unread.position, room.unread.count], [String(expected), 9 - expected]);
   }
+});
+
+test("an unchanged edit sends nothing, and edits without a connection replace each other", async () => {
+  const { link, client, room, target } = await withOwnMessage();
+  room.edit(target, "hello", false);
+  assert.deepEqual(room.outbox.items, []);
+  client.onOffline();
+  for (const text of ["hallo", "hullo", "hullo"]) room.edit(target, text, false);
+  assert.equal(room.textOf(target), "hullo");
+  await Promise.all([room.enter(), link.acceptJoin()]);
+  const corrections = link.sent.filter((stanza) => attr(stanza.getChild("replace"), "id") === "sent-1");
+  assert.deepEqual(
+    corrections.map((stanza) => stanza.getChildText("body")),
+    ["hullo"],
+  );
 });

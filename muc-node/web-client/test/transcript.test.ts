@@ -1,169 +1,243 @@
-// Compares the transcript with a model of the room log.
+// Compares the window of messages with a model of the room's log.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { parse } from "ltx";
-import { History, MAX_WINDOW_ENTRIES } from "../src/state/history";
-import type { Cursor } from "../src/xmpp/archive";
-import { parseEntry } from "../src/xmpp/entry";
+import { type History, MAX_WINDOW_MESSAGES } from "../src/state/history";
+import { buildTranscript } from "../src/state/transcript";
+import { toMessage } from "../src/xmpp/message";
 import * as ns from "../src/xmpp/ns";
-import { groupchat, settle } from "./support";
+import { type Expected, Log } from "./log";
+import { groupchat, inRoom, memory, settle } from "./support";
 
-const KINDS = ["write", "write late", "correct", "react", "retract", "moderate"] as const;
+const KINDS = ["write", "reply", "correct", "react", "retract", "retract by own id", "moderate"] as const;
 
-/** The room's side: its log, and the transcript that the log stands for. */
-class Log {
-  rows: { nick: string; content: string; of: string }[] = [];
-  expected: { id: string; nick: string; text: string; late: boolean; reactions: Record<string, string> }[] = [];
-
-  entry(index: number) {
-    const row = this.rows[index];
-    assert.ok(row);
-    return parseEntry(parse(groupchat(String(index), row.nick, row.content)), index);
-  }
-
-  apply(kind: (typeof KINDS)[number], nick: string, choice = 0) {
-    const id = String(this.rows.length);
-    const text = `text ${id}`;
-    const visible = this.expected.filter((message) => message.text);
-    const target = visible[choice % visible.length];
-    if (!target || kind === "write" || kind === "write late") {
-      const late = kind === "write late";
-      const delay = late ? `<delay xmlns='${ns.DELAY}' stamp='1969-01-01T00:00:00Z'/>` : "";
-      this.rows.push({ nick, of: id, content: `<body>${text}</body>${delay}` });
-      this.expected.push({ id, nick, text, late, reactions: {} });
-    } else if (kind === "correct") {
-      this.rows.push({
-        nick: target.nick,
-        of: target.id,
-        content: `<body>${text}</body><replace xmlns='${ns.CORRECT}' id='sent-${target.id}'/>`,
-      });
-      target.text = text;
-    } else if (kind === "react") {
-      const emoji = choice % 3 ? "👍" : "🎉";
-      this.rows.push({
-        nick,
-        of: id,
-        content: `<reactions xmlns='${ns.REACTIONS}' id='${target.id}'><reaction>${emoji}</reaction></reactions>`,
-      });
-      target.reactions[nick] = emoji;
-    } else {
-      this.rows.push({
-        nick: kind === "moderate" ? "" : nick,
-        of: id,
-        content: `<retract xmlns='${ns.RETRACT}' id='${target.id}'/><body>fallback</body>`,
-      });
-      if (kind === "moderate" || nick === target.nick) {
-        Object.assign(target, { text: "", late: false, reactions: {} });
-        for (const row of this.rows.filter(({ of }) => of === target.id))
-          row.content = `<retracted xmlns='${ns.RETRACT}' id='sent-${id}'/>`;
-      }
-    }
-    return this.entry(this.rows.length - 1);
-  }
-
-  /** The response takes a while, so live entries can overtake it. */
-  async read(cursor: Cursor, max: number) {
-    const all = [...this.rows.keys()];
-    const range =
-      "before" in cursor
-        ? all.slice(0, Number(cursor.before || all.length))
-        : all.slice(Number(cursor.after || -1) + 1);
-    const entries = ("before" in cursor ? range.slice(-max) : range.slice(0, max)).map((index) => this.entry(index));
-    await settle();
-    return { entries, complete: range.length <= max };
-  }
+async function idle(history: History) {
+  while (history.loading) await settle();
 }
 
-const shown = (history: History) =>
-  history.messages.map(({ id, nick, text, writtenAt, reactions }) => ({
-    id,
-    nick,
-    text,
-    late: !!text && !!writtenAt,
-    reactions: Object.fromEntries([...reactions].map(([author, { emojis }]) => [author, emojis?.join()])),
-  }));
+function fill(log: Log, count: number) {
+  for (let index = 0; index < count; index++) log.write("filler", "filler");
+}
 
-test("the transcript equals the room log despite duplicates, late messages, amendments and reconnects", async () => {
+/** Returns the id of the new entry. Amendments name any version of a message, as other clients do. */
+function act(log: Log, subjects: Expected[], kind: (typeof KINDS)[number], nick: string, choice: number) {
+  const text = `text ${log.rows.length}`;
+  const visible = subjects.filter(({ retraction }) => !retraction);
+  const target = visible[choice % visible.length];
+  const versions = target ? [target.id, ...target.corrections] : [];
+  const version = versions[choice % versions.length];
+  if (!target || kind === "write" || kind === "reply") {
+    const message = target && kind === "reply" ? log.reply(nick, text, target, version) : log.write(nick, text);
+    subjects.push(message);
+    return message.id;
+  }
+  if (kind === "correct") return log.correct(target, text, version);
+  if (kind === "react") return log.react(target, nick, choice % 3 ? "👍" : "🎉", version);
+  if (kind === "retract by own id") return log.retract(target, nick, `sent-${version}`);
+  return log.retract(target, kind === "moderate" ? "" : nick, version);
+}
+
+function assertPresent(history: History, log: Log) {
+  const all = [...log.messages.values()];
+  const start = history.atStart ? 0 : all.findIndex(({ id }) => id === history.firstId);
+  assert.deepEqual(
+    history.messages.map(({ id, text, edited, reactions, quoted }) => ({
+      id,
+      text,
+      edited,
+      reactions: Object.fromEntries([...reactions].map(([author, { emojis }]) => [author, emojis?.join()])),
+      quote: quoted && `${quoted.nick}: ${quoted.text}`,
+    })),
+    all
+      .slice(start, history.atEnd ? undefined : start + history.messages.length)
+      .map(({ id, text, corrections, reactions, repliesTo, retraction }) => ({
+        id,
+        text,
+        edited: corrections.length > 0 && !retraction,
+        reactions: Object.fromEntries(Object.entries(reactions).map(([author, { emoji }]) => [author, emoji])),
+        quote: repliesTo && `${repliesTo.nick}: ${repliesTo.text}`,
+      })),
+  );
+}
+
+test("any window shows the present state, despite amendments during loads, duplicates and reconnects", async () => {
   const step = fc.record({
     kind: fc.constantFrom(...KINDS),
     nick: fc.constantFrom("alice", "bob"),
     choice: fc.nat(50),
-    delivery: fc.constantFrom("once", "twice", "missed", "during catch-up", "during jump", "during scroll"),
+    delivery: fc.constantFrom("once", "once", "twice", "missed"),
+    load: fc.constantFrom("none", "none", "newer", "older", "latest", "around", "after"),
+    /** The number of the load's round trips that precede the entry. */
+    delay: fc.nat(2),
   });
-  const property = fc.asyncProperty(
-    fc.array(step, { maxLength: 60, size: "max" }),
-    fc.integer({ min: 1, max: 20 }),
-    async (steps, pageSize) => {
-      const log = new Log();
-      const history = new History(
-        (cursor) => log.read(cursor, pageSize),
-        () => {},
-      );
-      const loads = new Map([
-        ["during catch-up", () => history.loadNewer()],
-        ["during jump", () => history.loadLatest()],
-        ["during scroll", () => history.loadOlder()],
-      ]);
-      for (const { kind, nick, choice, delivery } of steps) {
-        const loading = loads.get(delivery)?.();
-        await Promise.resolve();
-        const entry = log.apply(kind, nick, choice);
-        if (delivery === "missed") history.atEnd = false;
-        else history.receive(entry);
-        if (delivery === "twice") history.receive(history.entries[choice] ?? entry);
-        await loading;
-      }
-      while (!history.atEnd) await history.loadNewer();
-      while (!history.atStart) await history.loadOlder();
-      assert.deepEqual(shown(history), log.expected);
-      const tombstones = history.entries.filter(({ id }) => log.entry(Number(id)).removal);
-      assert.equal(tombstones.map(({ text }) => text).join(""), "");
-    },
-  );
-  await fc.assert(property, { numRuns: Number(process.env.PROPERTY_RUNS ?? 300) });
+  const property = fc.asyncProperty(fc.array(step, { maxLength: 30, size: "max" }), async (steps) => {
+    const log = new Log();
+    const subjects = [log.write("alice", "first"), log.write("bob", "second")];
+    fill(log, 140);
+    const history = log.history();
+    await history.loadLatest();
+    for (const { kind, nick, choice, delivery, load, delay } of steps) {
+      const id = subjects[choice % subjects.length]?.id ?? "";
+      const loading = {
+        none: () => undefined,
+        newer: () => history.loadNewer(),
+        older: () => history.loadOlder(),
+        latest: () => history.loadLatest(),
+        around: () => history.loadAround(id),
+        after: () => history.loadAfter(id),
+      }[load]();
+      await Promise.resolve();
+      for (let round = 0; round < delay; round++) await settle();
+      const entry = log.entry(act(log, subjects, kind, nick, choice));
+      if (delivery === "missed") history.outdate();
+      else history.receive(entry);
+      if (delivery === "twice") history.receive(entry);
+      await loading;
+      await idle(history);
+      if (!history.isStale) assertPresent(history, log);
+    }
+    await history.loadNewer();
+    await idle(history);
+    assertPresent(history, log);
+  });
+  await fc.assert(property, { numRuns: Number(process.env.PROPERTY_RUNS ?? 50) });
 });
 
-test("a correction from beyond the window applies after scrolling back to the original", async () => {
+test("scrolling back shows a correction from beyond the window, and keeps the window bounded", async () => {
   const log = new Log();
-  log.apply("write", "alice");
-  while (log.rows.length < 1000) log.rows.push({ nick: "bob", of: "", content: "<body>filler</body>" });
-  log.apply("correct", "alice");
-  const history = new History(
-    (cursor, max) => log.read(cursor, max),
-    () => {},
-  );
+  const first = log.write("alice", "deck 3");
+  fill(log, 500);
+  log.correct(first, "deck 5");
+  const history = log.history();
   while (!history.atStart) {
     await history.loadOlder();
-    assert.ok(history.entries.length <= MAX_WINDOW_ENTRIES);
+    assert.ok(history.messages.length <= MAX_WINDOW_MESSAGES);
   }
-  assert.equal(history.messages[0]?.text, "text 1000");
+  assert.equal(history.messages[0]?.text, "deck 5");
 });
 
-test("a cached window is replaced if the room has recovered messages since", async () => {
+test("an amendment replaces only its message and the replies that quote its text", async () => {
   const log = new Log();
-  for (const nick of ["alice", "bob", "carol"]) log.apply("write", nick);
-  log.rows.push({ nick: "", of: "", content: `<body>Recovered</body><notice xmlns='${ns.NOTICE}' type='recovered'/>` });
-  const history = new History(
-    (cursor, max) => log.read(cursor, max),
-    () => {},
-    [log.entry(0), log.entry(2)],
-  );
-  await history.loadNewer();
-  assert.ok(history.has("1") && history.atEnd);
+  const first = log.write("alice", "deck 3");
+  log.reply("bob", "aye", first);
+  log.write("carol", "unrelated");
+  const history = log.history();
+  await history.loadLatest();
+  const changedBy = (id: string) => {
+    const before = history.messages;
+    history.receive(log.entry(id));
+    return history.messages.filter((message) => !before.includes(message)).map(({ text }) => text);
+  };
+  assert.deepEqual(changedBy(log.react(first, "bob", "👍")), ["deck 3"]);
+  assert.deepEqual(changedBy(log.correct(first, "deck 5")), ["deck 5", "aye"]);
+});
+
+test("a short absence costs only the missed entries, and a long one keeps the reader's place", async () => {
+  const log = new Log();
+  const first = log.write("alice", "deck 3");
+  fill(log, 200);
+  const history = log.history();
+  history.following = false;
+  await history.loadAround(first.id);
+  history.receive(log.entry(log.write("bob", "live").id));
+  for (const [missed, text] of [
+    [2, "deck 4"],
+    [150, "deck 5"],
+  ] as const) {
+    history.outdate();
+    fill(log, missed);
+    log.correct(first, text);
+    log.served = 0;
+    await history.loadNewer();
+    if (missed === 2) assert.ok(log.served <= 5, `${log.served} stanzas`);
+    await idle(history);
+    assert.equal(history.messages[0]?.text, text);
+  }
+});
+
+test("a cached window is read again, because the room may have changed or recovered messages since", async () => {
+  const log = new Log();
+  const first = log.write("alice", "deck 3");
+  for (const nick of ["bob", "carol"]) log.write(nick, "aye");
+  const cached = ["0", "2"].map((id) => toMessage(log.entry(id)));
+  log.correct(first, "deck 5");
+  for (const load of ["loadNewer", "loadOlder", "loadAround", "loadAfter"] as const) {
+    const history = log.history(cached);
+    await history[load]("0");
+    assert.deepEqual(
+      history.messages.map(({ text }) => text),
+      ["deck 5", "aye", "aye"],
+      load,
+    );
+  }
+});
+
+test("a late reaction does not replace the newer one that has overtaken it", async () => {
+  const log = new Log();
+  const message = log.write("alice", "Fire");
+  const older = log.react(message, "bob", "👀");
+  log.react(message, "bob", "✅");
+  const history = log.history();
+  await history.loadLatest();
+  history.receive({ ...log.entry(older), writtenAt: 1 });
+  await idle(history);
+  assertPresent(history, log);
+});
+
+test("a correction leaves an old message alone if its author has reused the id beyond the window", async () => {
+  const log = new Log();
+  const old = log.write("alice", "old");
+  fill(log, 120);
+  const recent = log.write("alice", "recent");
+  const history = log.history();
+  await history.loadAround(old.id);
+  history.receive(log.entry(log.correct(recent, "corrected", old.id)));
+  await idle(history);
+  assertPresent(history, log);
 });
 
 test("a correction by another person appears under that person's name", async () => {
   const log = new Log();
-  log.apply("write", "alice");
-  log.rows.push({ nick: "bob", of: "", content: `<body>forged</body><replace xmlns='${ns.CORRECT}' id='sent-0'/>` });
-  const history = new History(
-    (cursor, max) => log.read(cursor, max),
-    () => {},
-  );
+  const history = log.history();
+  log.write("alice", "genuine");
   await history.loadLatest();
-  assert.deepEqual(
-    history.messages.map(({ nick, text }) => `${nick}: ${text}`),
-    ["alice: text 0", "bob: forged"],
+  history.receive(log.entry(log.write("bob", "forged", `<replace xmlns='${ns.CORRECT}' id='sent-0'/>`).id));
+  await idle(history);
+  for (const messages of [history.messages, buildTranscript([log.entry("0"), log.entry("1")])])
+    assert.deepEqual(
+      messages.map(({ nick, text }) => `${nick}: ${text}`),
+      ["alice: genuine", "bob: forged"],
+    );
+});
+
+test("entries without a body neither fill the window nor end a load", async () => {
+  const log = new Log();
+  for (let id = 0; id < 502; id++) log.write("hook", id % 251 === 0 ? "Down" : "");
+  const history = log.history();
+  const shown = () => history.messages.map(({ id }) => id);
+  await history.loadLatest();
+  assert.deepEqual(shown(), ["251"]);
+  await history.loadOlder();
+  assert.deepEqual([shown(), history.atStart, history.atEnd], [["0", "251"], true, true]);
+  history.clear();
+  assert.equal(await history.loadAround("100"), "251");
+});
+
+test("the cache holds the present text and the reactions, and nothing of a removed message", async () => {
+  const backend = memory();
+  const { link, room } = await inRoom(backend);
+  room.history.atEnd = true;
+  link.deliver(
+    groupchat("1", "bob", "<body>deck 3</body>"),
+    groupchat("2", "bob", "<body>secret</body>"),
+    groupchat("3", "eve", `<body>oops</body><reply xmlns='${ns.REPLY}' id='2'/>`),
+    groupchat("4", "bob", `<body>deck 5</body><replace xmlns='${ns.CORRECT}' id='sent-1'/>`),
+    groupchat("5", "me", `<reactions xmlns='${ns.REACTIONS}' id='1'><reaction>👍</reaction></reactions>`),
   );
+  room.history.remove(["2"]);
+  room.cache.save();
+  assert.doesNotMatch(JSON.stringify(room.cache.load()), /deck 3|secret/);
+  const { room: reloaded } = await inRoom(backend);
+  assert.deepEqual([reloaded.messageOf("1")?.text, reloaded.ownReactions("1")], ["deck 5", ["👍"]]);
+  assert.ok(reloaded.messageOf("3")?.quoted?.removal && reloaded.history.isStale);
 });

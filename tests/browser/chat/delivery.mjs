@@ -76,6 +76,7 @@ test("the sender sees who has acknowledged an urgent message, also far behind th
   const reaction = `<reactions xmlns='urn:xmpp:reactions:0' id='${id}'><reaction>👍</reaction></reactions>`;
   await carl.exchange(`<message type='groupchat' to='${room}'>${reaction}</message>`, "<reactions");
   await alice.page.goto(link);
+  await alice.waitFor("article.linked:focus");
   await alice.press(".answers[data-mark=check]", "Carl");
   await alice.waitFor("dialog [data-state=stored]", "This site");
   assert.deepEqual(await alice.texts("dialog [data-state=waiting] .author"), ["Dora"]);

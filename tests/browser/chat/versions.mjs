@@ -1,4 +1,4 @@
-// Removing a message whose edit is so far from its first version that a page has loaded only the edit.
+// Removing a message whose edit is far from its first version.
 import assert from "node:assert/strict";
 import { inspect } from "./inspect.mjs";
 import { bot, device, hq, ship, test } from "./world.mjs";
@@ -23,8 +23,10 @@ async function editMuchLater(author, room) {
 
 /** @type {(user: User) => Promise<void>} */
 async function removeAfterReload(user) {
-  await user.page.reload();
-  await user.waitForMessage(EDIT);
+  const link = await (await user.waitFor("article", EDIT)).$eval("a.time", (time) => time.href);
+  await user.page.goto("about:blank");
+  await user.page.goto(link);
+  await user.waitFor("article.linked:focus", EDIT);
   await user.act(EDIT, "Delete");
   await inspect(user, "delete-message");
   await user.submitDialog();
@@ -34,13 +36,14 @@ async function removeAfterReload(user) {
 /** @type {(reader: User, room: string) => Promise<void>} */
 async function assertNoVersionIsLeft(reader, room) {
   await reader.join(room);
-  await reader.waitFor(".removed");
+  await reader.waitFor("article");
   await reader.press("[aria-label='Search here']");
   // The index has passed the first version once it has the next message.
   await reader.search("which", 1);
   await reader.press(".result");
   await reader.waitFor(".linked", "Which password?");
   await reader.waitFor(".edge", "no earlier messages");
+  await reader.waitFor("article .removed");
   assert.doesNotMatch((await reader.texts("article")).join(), /swordfish|vault/);
   await reader.press("[aria-label='Search here']");
   await reader.search("password", 1);

@@ -1,31 +1,27 @@
-// A bounded window onto a room's log, in the log's order and without gaps.
-import { type Cursor, type Page, reactionsTo } from "../xmpp/archive";
-import { type Entry, isPage } from "../xmpp/entry";
-import type { Values } from "../xmpp/forms";
-import { failedWith } from "../xmpp/link";
-import * as ns from "../xmpp/ns";
-import { buildTranscript, isAmendment, type Message, removedContent, scrub } from "./transcript";
+// A bounded window onto a room's messages, in the log's order and without gaps.
+//
+// The room returns each message in its present state, and live entries keep it so. Where the effect of an entry depends
+// on something outside the window, the history asks the room.
+import { type Archive, MAX_IDS_PER_QUERY, type Page } from "../xmpp/archive";
+import type { Entry } from "../xmpp/entry";
+import { failedWith, ignoreFailure } from "../xmpp/link";
+import { amend, isAmendment, isTargetOf, type Message, toMessage } from "../xmpp/message";
+import { withoutRemoved, withQuotes } from "./transcript";
 
 /** This also bounds the number of DOM nodes. */
-export const MAX_WINDOW_ENTRIES = 300;
-const MAX_LATER_AMENDMENTS = 5000;
-const FIRST_PAGE_ENTRIES = 30;
-const PAGE_ENTRIES = 100;
-const MAX_REACTION_TARGETS = 50;
+export const MAX_WINDOW_MESSAGES = 300;
+const FIRST_PAGE_MESSAGES = 30;
+const PAGE_MESSAGES = 100;
+/** After a longer absence, reading the window again costs less than reading the log. */
+const MAX_MISSED_ENTRIES = 100;
 
-/** The entries of `candidates` that are not in `known`. */
-function without(candidates: Entry[], known: Entry[]) {
-  const ids = new Set(known.map((entry) => entry.id));
-  return candidates.filter((entry) => !ids.has(entry.id));
-}
+/** The side of the window that stays when it overflows. */
+type Side = "oldest" | "newest";
 
-/** A storm of alerts has hundreds of such entries. */
-const isHidden = ({ kind }: Entry) => kind === "other";
-
-/** Hidden entries take no room in the window, except as the cursors at its ends and as the target of a link. */
-function withoutHidden(entries: Entry[], target?: string) {
-  const ends = [entries.find(({ stored }) => stored), entries.findLast(({ stored }) => stored)];
-  return entries.filter((entry) => !isHidden(entry) || ends.includes(entry) || entry.id === target);
+/** The elements of `candidates` that are not in `known`. */
+function without<T extends Entry>(candidates: T[], known: Entry[]) {
+  const ids = new Set(known.map(({ id }) => id));
+  return candidates.filter(({ id }) => !ids.has(id));
 }
 
 /** Whether the room has inserted messages before this entry, so that an earlier window may have gaps. */
@@ -33,47 +29,48 @@ export function followsRecovery(entry: Entry) {
   return entry.notice === "recovered";
 }
 
+/** A tombstone in the log does not tell whether it was a message or a correction. */
+const canReplay = (entry: Entry) => !followsRecovery(entry) && !(entry.kind === "text" && entry.removal);
+
 export class History {
   atStart = false;
   /** Whether the window reaches the end of the log, so that live entries extend it. */
   atEnd = false;
-  /** Whether the user is at the newest message. Otherwise, a full window keeps its older entries. */
+  /** Whether the user is at the newest message. Otherwise, a full window keeps its older messages. */
   following = true;
-  /** The urgent messages whose reactions beyond the window are loaded. */
-  readonly withReactions = new Set<string>();
-  #entries: Entry[];
-  /** Amendments beyond the window's end, which may concern messages in it. */
-  #later: Entry[] = [];
+  /** The window may lack changes, which the next load fetches. */
+  isStale: boolean;
+  #messages: Message[];
+  /** The window reflects the log at least up to this entry. */
+  #synced?: string;
+  /** `atEnd` as of `#synced`. */
+  #wasAtEnd = false;
+  /** The ids of the messages and corrections about which the room is to be asked. */
+  readonly #doubts = new Set<string>();
   /** Notices that the archive lacks, and that wait until the window reaches the end. */
   #unstored: Entry[] = [];
-  /** The live entries since the running query began. */
-  #arrivals?: Entry[];
+  /** The live entries since the running load began. Its results may predate them. */
+  #arrivals: Entry[] = [];
+  #running?: { isOutdated: boolean };
   #queue: Promise<unknown> = Promise.resolve();
   #pendingLoads = 0;
-  /** False while the user pages forward from a window that was just read. */
-  #mayPredateRecovery = true;
-  #messages?: Message[];
-  /** The entry to which the window has last been moved. */
-  #target?: string;
 
   constructor(
-    private readonly read: (cursor: Cursor, max: number, filter?: Values) => Promise<Page>,
+    private readonly archive: Archive,
+    private readonly isArchived: () => boolean,
     private readonly changed: () => void,
-    cached: Entry[] = [],
+    cached: Message[] = [],
   ) {
-    this.#entries = cached;
+    this.#messages = withQuotes(cached, cached);
+    this.isStale = cached.length > 0;
   }
 
-  get entries(): readonly Entry[] {
-    return this.#entries;
-  }
-
-  get messages() {
-    return (this.#messages ??= buildTranscript(this.#entries, this.#later));
+  get messages(): readonly Message[] {
+    return this.#messages;
   }
 
   get isFull() {
-    return this.#entries.length >= MAX_WINDOW_ENTRIES;
+    return this.#messages.length >= MAX_WINDOW_MESSAGES;
   }
 
   get loading() {
@@ -81,151 +78,137 @@ export class History {
   }
 
   get firstId() {
-    return this.#entries.find((entry) => entry.stored)?.id;
+    return this.#messages.find(({ stored }) => stored)?.id;
   }
 
   get lastId() {
-    return this.#entries.findLast((entry) => entry.stored)?.id;
-  }
-
-  /** Whether the window may lack changes, which `loadNewer` fetches. */
-  get isStale() {
-    return this.#mayPredateRecovery && !this.atEnd;
+    return this.#messages.findLast(({ stored }) => stored)?.id;
   }
 
   /** The loaded message that has a version with this id. */
   find(id: string) {
-    return this.messages.find((message) => message.id === id || message.versions.includes(id));
-  }
-
-  /** Reads a message that is not loaded, without moving the window. */
-  async fetch(id: string) {
-    const read = () => this.read({ before: "" }, 1, { FORM_TYPE: [ns.MAM], ids: [id] });
-    return this.find(id) ?? buildTranscript((await read()).entries)[0];
+    return this.#messages.find(({ versions }) => versions.includes(id));
   }
 
   /** Returns the id of the message before this one, loaded or not. */
   async idBefore(id: string) {
-    return (await this.read({ before: id }, 1)).entries[0]?.id;
+    return (await this.archive.page({ before: id }, 1)).messages[0]?.id;
   }
 
   has(id: string) {
-    return this.#entries.some((entry) => entry.id === id);
+    return !!this.find(id);
   }
 
-  /** The id of the entry that a link to `id` shows. The alerts of a large message begin in hidden entries before it. */
-  shownFor(id: string) {
-    const index = this.#entries.findIndex((entry) => entry.id === id);
-    return this.#entries.slice(index).find((entry) => index >= 0 && !isHidden(entry))?.id ?? id;
+  /** Returns a message in its present state, without moving the window. */
+  async fetch(id: string) {
+    const loaded = this.find(id);
+    if (!this.isArchived() || (loaded && !this.isStale)) return loaded;
+    return (await this.archive.lookUp([id]))[0];
   }
 
   receive(entry: Entry) {
-    if (entry.stored) this.#arrivals?.push(entry);
-    if (this.atEnd) this.#append([entry], this.following ? "newest" : "oldest");
-    else if (isAmendment(entry)) this.#update(this.#entries, [...this.#later, ...without([entry], this.#later)]);
-    else if (!entry.stored) this.#unstored = [...this.#unstored, entry].slice(-FIRST_PAGE_ENTRIES);
+    if (followsRecovery(entry) && this.isArchived()) this.#distrust();
+    if (entry.stored && this.#running) this.#arrivals.push(entry);
+    if (entry.stored && !this.isStale) this.#synced = entry.id;
+    this.#apply([entry]);
   }
 
-  /** Blanks messages that were removed while the client was away. */
+  /** Without an archive, the live entries are all there is. */
+  trustLiveEntries() {
+    this.atStart = this.atEnd = true;
+    this.isStale = false;
+  }
+
+  /** Handles a gap in the live entries. */
+  outdate() {
+    if (this.#running) this.#running.isOutdated = true;
+    if (this.#doubts.size > 0) this.#synced = undefined;
+    if (!this.isStale) this.#wasAtEnd = this.atEnd;
+    this.#doubts.clear();
+    this.isStale = true;
+    this.atEnd = false;
+    this.changed();
+  }
+
+  /** Handles a change that the log after `#synced` does not show. */
+  #distrust() {
+    this.outdate();
+    this.#synced = undefined;
+  }
+
+  /** Blanks what was removed while the client was away. */
   remove(ids: string[]) {
-    const content = removedContent({ moderated: false, reason: "" });
-    const blank = (entry: Entry) => (ids.includes(entry.id) && !entry.removal ? { ...entry, ...content } : entry);
-    if (ids.length > 0) this.#update(this.#entries.map(blank), this.#later.map(blank));
+    if (ids.length > 0) this.#fit(withoutRemoved(this.#messages, ids), "newest");
   }
 
   clear() {
-    this.atStart = this.atEnd = false;
-    this.#update([], []);
+    this.#distrust();
+    this.atStart = false;
+    this.#fit([], "newest");
   }
 
   loadOlder() {
     return this.#load(async () => {
       if (!this.firstId) return this.#readLatest();
-      const page = await this.#readPastHidden({ before: this.firstId }, PAGE_ENTRIES);
-      this.atStart = page.complete;
-      this.#fit([...without(page.entries, this.#entries), ...this.#entries], "oldest");
+      if (this.isStale) return this.#catchUp();
+      const { messages, complete } = await this.archive.page({ before: this.firstId }, PAGE_MESSAGES);
+      this.atStart = complete;
+      this.#commit([...without(messages, this.#messages), ...this.#messages], "oldest");
     });
   }
 
   loadNewer() {
-    return this.#load(() => (this.lastId ? this.#readNewer() : this.#readLatest()));
+    return this.#load(async () => {
+      if (!this.lastId) return this.#readLatest();
+      if (this.isStale) return this.#catchUp();
+      if (!this.atEnd) this.#extend(await this.archive.page({ after: this.lastId }, PAGE_MESSAGES));
+    });
   }
 
   loadLatest() {
     return this.#load(() => this.#readLatest());
   }
 
-  /** Moves the window to a message, and returns its id. If it no longer exists, the window moves to the end. */
-  async loadAround(id: string) {
-    await this.#loadAround(id);
-    return this.find(this.shownFor(id))?.id;
-  }
-
-  /** Moves the window to the first message after a position in the log, and returns its id. */
-  async loadAfter(position: string) {
-    const { entries } = await this.#readPastHidden({ after: position }, 1).catch((error: unknown) => {
-      if (!failedWith(error, "item-not-found")) throw error;
-      return this.#readPastHidden({ after: "" }, 1);
-    });
-    const first = entries[0]?.id;
-    await (first ? this.#loadAround(first) : this.loadLatest());
-    const index = this.#entries.findIndex(({ id }) => id === first);
-    return this.#entries.slice(index).find(({ id }) => index >= 0 && this.find(id)?.id === id)?.id;
-  }
-
-  #loadAround(id: string) {
+  /** Moves the window to the message that has a version with this id, and returns the message's id. */
+  loadAround(id: string) {
     return this.#load(async () => {
-      this.#target = id;
-      if (this.has(id)) return;
-      const older = await this.read({ before: id }, FIRST_PAGE_ENTRIES);
-      const newer = await this.#readPastHidden({ after: older.entries.at(-1)?.id ?? "" }, PAGE_ENTRIES);
-      this.atStart = older.complete;
-      this.#mayPredateRecovery = false;
-      this.withReactions.clear();
-      // The amendments of the previous window still apply if it lay further on.
-      const isBackwards = (this.#entries[0]?.at ?? 0) >= (newer.entries[0]?.at ?? 0);
-      this.#update(older.entries, isBackwards ? [...this.#entries.filter(isAmendment), ...this.#later] : []);
-      this.#extend(newer);
+      const message = await this.fetch(id);
+      // The alerts of a large message begin in entries without a body before it.
+      return this.#moveTo(message?.kind === "other" ? await this.#firstAfter(id) : message);
     });
   }
 
-  /** Whether acknowledgements of the message may lie beyond the window. */
-  lacksReactions(message: Entry) {
-    return isPage(message) && !this.atEnd && !this.withReactions.has(message.id);
-  }
-
-  /** Reads the reactions that lie beyond the window. */
-  loadAnswers() {
+  /** Moves the window to the first message after any entry of the log, and returns that message's id. */
+  loadAfter(position: string) {
     return this.#load(async () => {
-      const ids = this.messages.filter((message) => this.lacksReactions(message)).flatMap(({ versions }) => versions);
-      while (ids.length > 0) await this.#readReactions(ids.splice(0, MAX_REACTION_TARGETS));
+      const index = this.isStale ? -1 : this.#messages.findIndex(({ id }) => id === position);
+      const next = this.#messages.slice(index + 1).find(({ stored }) => stored);
+      if (index >= 0 && (next || this.atEnd)) return next?.id;
+      const first = await this.#firstAfter(position).catch((error: unknown) => {
+        // Retention has deleted the position, so all that is left follows it.
+        if (!failedWith(error, "item-not-found")) throw error;
+        return this.#firstAfter("");
+      });
+      return this.#moveTo(first);
     });
-  }
-
-  async #readReactions(ids: string[]) {
-    const found: Entry[] = [];
-    for (let after = this.lastId; after && found.length < MAX_LATER_AMENDMENTS;) {
-      const page = await this.read({ after }, PAGE_ENTRIES, reactionsTo(ids));
-      found.push(...page.entries);
-      after = page.complete ? undefined : page.last;
-    }
-    for (const id of ids) this.withReactions.add(id);
-    this.#update(this.#entries, [...found, ...without(this.#later, found)]);
   }
 
   /** Runs one load at a time, because each starts from the window that the previous one left. */
-  #load(task: () => Promise<void>) {
+  #load<T>(task: () => Promise<T>) {
     const run = async () => {
-      this.#arrivals = [];
+      const running = (this.#running = { isOutdated: false });
       try {
-        await task();
+        return await task();
       } catch (error) {
         // Retention has deleted the entry at the cursor.
         if (!failedWith(error, "item-not-found")) throw error;
         await this.#readLatest();
+        return undefined;
       } finally {
-        this.#arrivals = undefined;
+        this.#running = undefined;
+        this.#arrivals = [];
         this.#pendingLoads--;
+        if (running.isOutdated) this.#distrust();
         this.changed();
       }
     };
@@ -235,74 +218,154 @@ export class History {
     return result;
   }
 
-  /** Continues in the cursor's direction until the page has something to show. */
-  async #readPastHidden(cursor: Cursor, max: number) {
-    let { entries, complete } = await this.read(cursor, max);
-    while (!complete && entries.length > 0 && entries.every(isHidden)) {
-      const isBackwards = "before" in cursor;
-      const edge = entries.at(isBackwards ? 0 : -1)?.id ?? "";
-      const next = await this.read(isBackwards ? { before: edge } : { after: edge }, PAGE_ENTRIES);
-      complete = next.complete;
-      if (next.entries.length === 0) break;
-      entries = withoutHidden(isBackwards ? [...next.entries, ...entries] : [...entries, ...next.entries]);
-    }
-    return { entries, complete };
+  async #firstAfter(id: string) {
+    return (await this.archive.page({ after: id }, 1)).messages[0];
   }
 
-  async #readNewer() {
-    if (this.atEnd) return;
-    const page = await this.#readPastHidden({ after: this.lastId ?? "" }, PAGE_ENTRIES);
-    if (this.#mayPredateRecovery && page.entries.some(followsRecovery)) await this.#readLatest();
-    else this.#extend(page);
+  /** Without a message, the window moves to the end. */
+  async #moveTo(message?: Message) {
+    if (!message) {
+      await this.#readLatest();
+    } else if (!this.has(message.id) || this.isStale) {
+      const [older, newer] = await Promise.all([
+        this.archive.page({ before: message.id }, FIRST_PAGE_MESSAGES),
+        this.archive.page({ after: message.id }, PAGE_MESSAGES),
+      ]);
+      this.#replace({ ...newer, messages: [...older.messages, message, ...newer.messages] }, older.complete);
+    }
+    return message?.id;
   }
 
   async #readLatest() {
-    const page = await this.#readPastHidden({ before: "" }, FIRST_PAGE_ENTRIES);
-    this.atStart = page.complete;
-    this.#update([], []);
-    this.#extend({ entries: page.entries, complete: true });
+    const { messages, complete } = await this.archive.page({ before: "" }, FIRST_PAGE_MESSAGES);
+    this.#replace({ messages, complete: true }, complete);
   }
 
-  #extend({ entries, complete }: Page) {
+  async #catchUp() {
+    const missed = this.#synced ? await this.archive.log(this.#synced, MAX_MISSED_ENTRIES) : undefined;
+    if (!missed?.complete || !missed.entries.every(canReplay)) return this.#readAgain();
+    const entries = [...missed.entries, ...without(this.#arrivals, missed.entries)];
+    this.#synced = entries.at(-1)?.id ?? this.#synced;
+    this.isStale = false;
+    this.atEnd = this.#wasAtEnd;
+    this.#apply([...entries, ...this.#unstored.splice(0)]);
+  }
+
+  /** Reads the same part of the room again, so that the reader keeps their place. */
+  async #readAgain() {
+    const { lastId } = this;
+    const stored = this.#messages.filter((message) => message.stored);
+    const first = stored.slice(this.following ? -FIRST_PAGE_MESSAGES : 0)[0];
+    const messages = await this.archive.lookUp(first ? [first.id] : []);
+    if (messages.length === 0) return this.#readLatest();
+    let page: Page;
+    do {
+      const max = Math.min(PAGE_MESSAGES, MAX_WINDOW_MESSAGES - messages.length);
+      page = await this.archive.page({ after: messages.at(-1)?.id ?? "" }, max);
+      messages.push(...page.messages);
+    } while (!page.complete && messages.length < MAX_WINDOW_MESSAGES && !messages.some(({ id }) => id === lastId));
+    this.#replace({ ...page, messages }, false);
+  }
+
+  #replace(page: Page, atStart: boolean) {
+    if (this.isStale) this.#synced = this.#arrivals.at(-1)?.id;
+    this.isStale = false;
+    this.atStart = atStart;
+    this.#messages = [];
+    this.#extend(page);
+  }
+
+  #extend({ messages, complete }: Page) {
+    const all = [...this.#messages, ...without(messages, this.#messages)];
     this.atEnd = complete;
-    this.#mayPredateRecovery ||= complete;
-    if (!complete) return this.#append(entries, "newest");
-    const arrivals = this.#arrivals ?? [];
-    const newer = arrivals.slice(arrivals.findIndex((entry) => entry.id === entries.at(-1)?.id) + 1);
-    const merged = [...entries, ...newer];
+    if (!complete) return this.#commit(all, "newest");
+    const lastId = all.findLast(({ stored }) => stored)?.id;
+    this.#synced ??= lastId;
+    const newer = this.#arrivals.slice(this.#arrivals.findIndex(({ id }) => id === lastId) + 1);
     for (const notice of this.#unstored.splice(0))
-      merged.splice(merged.findLastIndex((entry) => entry.at <= notice.at) + 1, 0, notice);
-    this.#later = [];
-    this.withReactions.clear();
-    this.#append(merged, "newest");
+      all.splice(all.findLastIndex(({ at }) => at <= notice.at) + 1, 0, toMessage(notice));
+    this.#commit(all, "newest", newer);
   }
 
-  #append(entries: Entry[], keep: "oldest" | "newest") {
-    const all = [...this.#entries];
+  /** Takes results of the running load. `newer` are those of the arrivals that may extend the window. */
+  #commit(messages: Message[], keep: Side, newer: Entry[] = []) {
+    this.#messages = messages;
+    const entries = this.#arrivals.filter((entry) => isAmendment(entry) || newer.includes(entry));
+    this.#apply(entries, keep);
+  }
+
+  #apply(entries: Entry[], keep: Side = this.following ? "newest" : "oldest") {
     for (const entry of entries) {
-      if (!all.some((known) => known.id === entry.id)) all.push(entry);
+      if (isAmendment(entry)) this.#amend(entry);
+      else if (entry.kind !== "other") this.#append(entry);
     }
-    this.#fit(all, keep);
+    this.#fit(this.#messages, keep);
   }
 
-  #fit(all: Entry[], keep: "oldest" | "newest") {
-    const entries = withoutHidden(all, this.#target);
-    let later = this.#later;
-    if (entries.length > MAX_WINDOW_ENTRIES && keep === "newest") {
-      entries.splice(0, entries.length - MAX_WINDOW_ENTRIES);
+  #append(entry: Entry) {
+    if (!this.atEnd) {
+      if (!entry.stored) this.#unstored = [...this.#unstored, entry].slice(-FIRST_PAGE_MESSAGES);
+    } else if (!this.has(entry.id)) {
+      this.#messages = [...this.#messages, toMessage(entry)];
+      if (entry.reply && !this.has(entry.reply.id)) this.#doubt(entry.id);
+    }
+  }
+
+  #amend(entry: Entry) {
+    const { id, kind, author, target = "", writtenAt } = entry;
+    const message = this.#messages.findLast((other) => isTargetOf(entry, other));
+    if (message) {
+      // Beyond the window, the author may have given the same id to another message.
+      const isCertain = this.atEnd || this.isStale || message.versions.includes(target);
+      if (isCertain) this.#messages = this.#messages.map((other) => (other === message ? amend(other, entry) : other));
+      // A late amendment may have been overtaken by a newer one.
+      if (!isCertain || writtenAt) this.#doubt(message.id);
+    } else if (kind === "correction") {
+      if (this.isArchived()) this.#doubt(id);
+      else this.#append(entry);
+    } else if (kind === "retraction") {
+      // It may name the message by an id that only the room can relate to it.
+      for (const other of this.#messages) {
+        if (other.quoted && !other.quoted.removal && [other.quoted.author, ""].includes(author)) this.#doubt(other.id);
+        if (other.edited && other.author === author) this.#doubt(other.id);
+      }
+    }
+  }
+
+  #doubt(id: string) {
+    if (this.isStale || !this.isArchived() || (!this.atEnd && this.#messages.length === 0)) return;
+    if (this.#doubts.size === 0) this.#load(() => this.#resolveDoubts()).catch(ignoreFailure);
+    if (this.#doubts.add(id).size > MAX_WINDOW_MESSAGES) this.#distrust();
+  }
+
+  async #resolveDoubts() {
+    while (this.#doubts.size > 0) {
+      const ids = [...this.#doubts].slice(0, MAX_IDS_PER_QUERY);
+      for (const id of ids) this.#doubts.delete(id);
+      this.#arrivals = [];
+      const found = await this.archive.lookUp(ids).catch((error: unknown) => {
+        this.#distrust();
+        throw error;
+      });
+      const current = this.#messages.map((message) => found.find(({ id }) => id === message.id) ?? message);
+      const lackOriginal = found.filter(({ id, target, removal }) => target && !removal && ids.includes(id));
+      if (this.atEnd) current.push(...without(lackOriginal, current));
+      this.#commit(withQuotes(current, found), this.following ? "newest" : "oldest");
+    }
+  }
+
+  #fit(all: Message[], keep: Side) {
+    const messages = withQuotes(all, all);
+    const surplus = messages.length - MAX_WINDOW_MESSAGES;
+    if (surplus > 0 && keep === "newest") {
+      messages.splice(0, surplus);
       this.atStart = false;
-    } else if (entries.length > MAX_WINDOW_ENTRIES) {
-      later = [...entries.splice(MAX_WINDOW_ENTRIES).filter(isAmendment), ...later];
+    } else if (surplus > 0) {
+      messages.length = MAX_WINDOW_MESSAGES;
       this.atEnd = false;
-      this.#mayPredateRecovery = false;
     }
-    this.#update(entries, later);
-  }
-
-  #update(entries: Entry[], later: Entry[]) {
-    this.#later = without(later, entries).slice(0, MAX_LATER_AMENDMENTS);
-    this.#messages = buildTranscript(entries, this.#later);
-    this.#entries = scrub(entries, this.#messages);
+    if (all !== this.#messages || surplus > 0 || messages.some((message, index) => message !== all[index]))
+      this.#messages = messages;
     this.changed();
   }
 }

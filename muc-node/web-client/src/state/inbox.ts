@@ -1,8 +1,8 @@
 // A room's mentions and urgent messages that have not been on the screen.
-import { readArchive } from "../xmpp/archive";
+import { lookUp } from "../xmpp/archive";
 import { type Entry, isUrgentMessage } from "../xmpp/entry";
 import { failedWith, ignoreFailure } from "../xmpp/link";
-import * as ns from "../xmpp/ns";
+import { amend, isTargetOf, type Message, toMessage } from "../xmpp/message";
 import type { Count, InboxItem, ReadState } from "../xmpp/unread";
 import type { Room } from "./room";
 
@@ -11,8 +11,8 @@ const MAX_ITEMS = 50;
 const MAX_MARKS = 2 * MAX_ITEMS;
 
 export interface Item extends InboxItem {
-  /** The newest version, once it has been loaded. */
-  entry?: Entry;
+  /** The message in its present state, once it has been loaded. */
+  entry?: Message;
   requested?: boolean;
 }
 
@@ -69,28 +69,33 @@ export class Inbox {
   /** Handles a live entry. Returns whether only the room knows its effect on the inbox. */
   receive(entry: Entry) {
     const { id, at, kind, target = "" } = entry;
-    const amended = this.#items.find(
-      ({ id: itemId, entry: known }) =>
-        target &&
-        known?.author === entry.author &&
-        [itemId, known.senderId, known.originId, known.target].includes(target),
-    );
+    const amended = this.#items.findLast((item) => item.entry && isTargetOf(entry, item.entry));
     if (kind === "reaction") {
-      if (this.room.isOwn(entry) && entry.emojis?.length) this.see(target);
+      if (this.room.isOwn(entry) && entry.emojis?.length) this.see(amended?.id ?? target);
     } else if (kind === "retraction") {
-      this.#remove(entry.author ? (amended?.id ?? "") : target);
-    } else if (kind === "correction" && amended) {
-      this.#setVersion(amended, id);
-      amended.entry = entry;
+      this.#remove(amended?.id ?? (entry.author ? "" : target));
+    } else if (amended?.entry) {
+      amended.entry = amend(amended.entry, entry);
     } else if (this.room.notifier.weigh(entry) === "mention" && !this.#find(id)) {
-      this.#items.push({ id, at, urgent: isUrgentMessage(entry), version: "", read: false, entry });
+      const message = kind === "text" || !this.room.occupancy.archived ? toMessage(entry) : undefined;
+      this.#items.push({ id, at, urgent: isUrgentMessage(entry), version: "", read: false, entry: message });
       this.#prune();
     }
     if (kind !== "retraction" && kind !== "correction") return false;
+    // Only the room knows the id of a superseded correction, and whether a late one is the newest.
+    if (!amended || entry.writtenAt) this.outdate((message) => message.edited && message.author === entry.author);
     // With the texts, further amendments need no count.
     void this.load(this.#items);
     const mayHaveLostMention = kind === "correction" && !!amended && !amended.urgent;
     return mayHaveLostMention || this.#items.some((item) => !item.entry);
+  }
+
+  /** Drops the texts that may have changed, so that they are loaded again. */
+  outdate(mayHaveChanged: (message: Message) => boolean = () => true) {
+    if (!this.room.occupancy.archived) return;
+    for (const item of this.#items) {
+      if (item.entry && mayHaveChanged(item.entry)) Object.assign(item, { entry: undefined, requested: false });
+    }
   }
 
   /** Applies the counts that checked `known`. */
@@ -105,7 +110,6 @@ export class Inbox {
       item.at = found.at;
       item.urgent = found.urgent;
       item.requested = false;
-      this.#setVersion(item, found.version || this.unseen.get(item.id) || item.version);
     }
     const surplus = counts.map(({ mentions, items }) => mentions - items.filter(({ read }) => !read).length);
     this.unlisted = Math.max(0, this.room.unread.scanned?.unlisted ?? 0, ...surplus);
@@ -152,25 +156,21 @@ export class Inbox {
     const missing = items.filter(({ entry, requested }) => !entry && !requested).slice(0, MAX_ITEMS);
     if (missing.length === 0 || state !== "ready") return;
     for (const item of missing) item.requested = true;
-    const ids = missing.map(({ id, version }) => version || id);
     try {
-      const page = await readArchive(context.link, jid, { before: "" }, ids.length, { FORM_TYPE: [ns.MAM], ids });
+      const ids = missing.map(({ id }) => id);
+      const messages = await lookUp(context.link, jid, ids);
       for (const item of missing) {
-        item.entry ??= page.entries.find(({ id }) => id === (item.version || item.id));
-        item.requested = page.complete || page.entries.length === 0;
-        if (item.entry?.removal) this.#remove(item.id);
+        item.entry = messages.find(({ versions }) => versions.includes(item.id));
+        // A correction can repeat a mention of a message whose text was not loaded yet.
+        const isRepeat = item.entry?.id !== item.id && !!this.#find(item.entry?.id);
+        if (item.entry?.removal || isRepeat) this.#remove(item.id);
+        if (!item.entry) this.room.recountLater();
       }
       context.changed();
     } catch (error) {
       ignoreFailure(error);
-      if (failedWith(error, "item-not-found", "resource-constraint")) this.room.recountLater();
+      if (failedWith(error, "resource-constraint")) this.room.recountLater();
     }
-  }
-
-  #setVersion(item: Item, version: string) {
-    if (version !== item.version) item.entry = undefined;
-    item.version = version;
-    if (this.unseen.has(item.id)) this.unseen.set(item.id, version);
   }
 
   #remove(id: string) {

@@ -56,7 +56,7 @@ export class Notifier {
   isObsolete(id: string, shownAt = Infinity) {
     const { history, inbox, occupancy, state, unread } = this.room;
     if (state !== "ready") return false;
-    if (inbox.hasSeen(id) || history.messages.some((message) => message.id === id && message.removal)) return true;
+    if (inbox.hasSeen(id) || history.find(id)?.removal) return true;
     if (unread.hasReceivedMention(id) && !inbox.has(id) && inbox.unlisted === 0) return true;
     // This tab may never load the message of an earlier push, but the counts cover it.
     return occupancy.archived && shownAt < this.#enteredAt && unread.count + inbox.count === 0;

@@ -3,7 +3,7 @@
 // A room notifies the account of each once. The client then stores the message's id in the room's read state, which all
 // devices share, and reads the text from the room's archive.
 import { retractItem } from "../xmpp/account";
-import { readEntry } from "../xmpp/archive";
+import { lookUp } from "../xmpp/archive";
 import { fetchRoomInfo } from "../xmpp/discovery";
 import type { Entry } from "../xmpp/entry";
 import { Failure, ignoreFailure } from "../xmpp/link";
@@ -58,7 +58,7 @@ export class OutsideMentions {
     const known = this.#of(room);
     const stored = position ? [] : [...unseen.keys()].map((id) => known.find((it) => it.id === id) ?? { room, id });
     this.all = [...this.all.filter((mention) => mention.room !== room), ...stored];
-    for (const mention of stored) void this.#load(mention);
+    for (const mention of stored) if (!mention.entry) void this.refresh(mention);
     this.context.changed();
   }
 
@@ -74,7 +74,7 @@ export class OutsideMentions {
     const [oldest] = this.all.push(mention) > MAX_MENTIONS ? this.all : [];
     if (oldest) this.dismiss(oldest);
     this.#publish(room);
-    await this.#load(mention);
+    await this.refresh(mention);
     const { entry, roomName: name = "" } = mention;
     if (!entry || !isLive) return;
     const { account, directory, preferences } = this.context;
@@ -104,23 +104,23 @@ export class OutsideMentions {
     this.context.changed();
   }
 
-  /** Drops a message that has been removed, or that the user may no longer read. */
-  async #load(mention: OutsideMention) {
+  /** Reads the message's present state. Drops a message that has been removed, or that the user may no longer read. */
+  async refresh(mention: OutsideMention) {
     const { link } = this.context;
     const { room, id } = mention;
-    if (mention.entry) return;
     try {
-      const [entry, info] = await Promise.all([readEntry(link, room, id), fetchRoomInfo(link, room)]);
+      const [[entry], info] = await Promise.all([lookUp(link, room, [id]), fetchRoomInfo(link, room)]);
       mention.roomName = info.name || localpart(room);
       mention.entry = entry?.removal ? undefined : entry;
       if (mention.entry?.scope) {
-        mention.alerts = new AlertList(this.context, room, mention.entry.scope);
+        mention.alerts ??= new AlertList(this.context, room, mention.entry.scope);
         await mention.alerts.refresh();
       }
     } catch (error) {
       // The next connection tries again.
       if (error instanceof Failure && error.temporary) return;
       ignoreFailure(error);
+      mention.entry = undefined;
     }
     if (!mention.entry) this.dismiss(mention);
     this.context.changed();

@@ -1,10 +1,10 @@
 // A room's open alerts as they concern the user, and the lists of the cards in its transcript.
 import { type AlertRow, parseListing } from "../xmpp/alerts";
 import type { Entry } from "../xmpp/entry";
+import { isAmendment } from "../xmpp/message";
 import { AlertList } from "./alert-list";
-import { followsRecovery, MAX_WINDOW_ENTRIES } from "./history";
+import { followsRecovery, MAX_WINDOW_MESSAGES } from "./history";
 import type { Room } from "./room";
-import { isAmendment } from "./transcript";
 
 export class RoomAlerts extends AlertList {
   /** The alerts of the messages that have been shown, by scope. */
@@ -25,7 +25,7 @@ export class RoomAlerts extends AlertList {
   }
 
   card(scope: string) {
-    if (this.#cards.size > 2 * MAX_WINDOW_ENTRIES) this.#cards.clear();
+    if (this.#cards.size > 2 * MAX_WINDOW_MESSAGES) this.#cards.clear();
     const list = this.#cards.get(scope) ?? new AlertList(this.owner.context, this.room, scope);
     this.#cards.set(scope, list);
     return list;

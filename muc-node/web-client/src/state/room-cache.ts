@@ -1,14 +1,20 @@
 // The part of a room that the browser keeps, so that it shows without a connection.
 import type { Entry } from "../xmpp/entry";
+import type { Message } from "../xmpp/message";
 import type { InboxItem } from "../xmpp/unread";
 import type { Room } from "./room";
 import { CACHE_PREFIX } from "./store";
 import type { Scanned } from "./unread";
 
-const MAX_CACHED_ENTRIES = 50;
+const MAX_CACHED_MESSAGES = 50;
+
+type Cached = Omit<Message, "reactions"> & { reactions: [string, Entry][] };
+
+/** A quotation is left out, because the room reports later removals only for the cached messages. */
+const toCached = (message: Message): Cached => ({ ...message, reactions: [...message.reactions], quoted: undefined });
 
 interface Snapshot {
-  entries: Entry[];
+  messages?: Cached[];
   topic: string;
   ownId?: string;
   count: number;
@@ -26,14 +32,17 @@ export class RoomCache {
   }
 
   load() {
-    return this.room.context.store.get<Snapshot>(this.#key);
+    const snapshot = this.room.context.store.get<Snapshot>(this.#key);
+    const messages = snapshot?.messages?.map((cached) => ({ ...cached, reactions: new Map(cached.reactions) }));
+    return snapshot && { ...snapshot, messages };
   }
 
   /** A room without an archive keeps no messages, so neither does the cache. */
   save() {
     const { context, history, inbox, isOnEqualSites, occupancy, ownId, topic, unread } = this.room;
+    const stored = occupancy.archived ? history.messages.filter((message) => message.stored) : [];
     const snapshot: Snapshot = {
-      entries: occupancy.archived ? history.entries.filter((entry) => entry.stored).slice(-MAX_CACHED_ENTRIES) : [],
+      messages: stored.slice(-MAX_CACHED_MESSAGES).map(toCached),
       topic,
       ownId,
       count: unread.count,

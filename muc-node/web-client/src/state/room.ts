@@ -2,7 +2,7 @@
 import { t } from "../text/catalogue";
 import type { Bookmark } from "../xmpp/account";
 import { ping } from "../xmpp/administration";
-import { readArchive } from "../xmpp/archive";
+import { archiveOf } from "../xmpp/archive";
 import { fetchRoomInfo, fetchSites, type RoomInfo, type Site } from "../xmpp/discovery";
 import { type Entry, isEvent, parseEntry } from "../xmpp/entry";
 import type { Values } from "../xmpp/forms";
@@ -13,7 +13,7 @@ import { attr, type Element, localpart } from "../xmpp/stanza";
 import type { Context } from "./context";
 import { Delivery } from "./delivery";
 import { isSamePerson, otherEqualSites } from "./equal-sites";
-import { followsRecovery, History } from "./history";
+import { History } from "./history";
 import { Inbox } from "./inbox";
 import { join } from "./joining";
 import { Mentions } from "./mentions";
@@ -74,9 +74,10 @@ export class Room {
     this.occupancy = new Occupancy(context, jid, (cause) => this.interrupt(cause));
     this.members = new Members(context, jid, this.occupancy);
     this.history = new History(
-      (cursor, max, filter) => readArchive(context.link, jid, cursor, max, filter),
+      archiveOf(context.link, jid),
+      () => this.occupancy.archived,
       () => context.changed(),
-      cached?.entries,
+      cached?.messages,
     );
     this.unread = new Unread(this);
     this.unread.count = cached?.count ?? 0;
@@ -234,6 +235,7 @@ export class Room {
       if (!this.occupancy.joined) return;
       this.isInfoStale = true;
       this.members.reset();
+      this.inbox.outdate();
       this.state = "ready";
       // The user may first open the room during an outage.
       void this.checkEqualSites();
@@ -265,8 +267,7 @@ export class Room {
     this.occupancy.interrupt();
     this.outbox.rewind();
     this.delivery.rewind();
-    this.history.withReactions.clear();
-    this.history.atEnd = false;
+    this.history.outdate();
     this.state = cause.temporary ? "waiting" : "refused";
     this.refusal = cause;
     if (!cause.temporary) {
@@ -357,7 +358,7 @@ export class Room {
     if (entry.kind === "topic") this.topic = entry.text;
     if (this.isOwn(entry)) this.outbox.remove(entry.originId || entry.senderId);
     else this.typing.receive(entry.nick, stanza);
-    if (!this.occupancy.archived) this.history.atStart = this.history.atEnd = true;
+    if (!this.occupancy.archived) this.history.trustLiveEntries();
 
     // The room logs nothing when the people whom it can page change, or when another site announces a hand-over.
     if (entry.changesAlerts && !entry.stored && !entry.nick) void this.alerts.refresh();
@@ -370,11 +371,9 @@ export class Room {
   #receiveLive(entry: Entry) {
     if (entry.writtenAt && this.isOwn(entry) && this.occupancy.archived) {
       // The response to a repeat is the stored message. Only the archive knows its place.
-      this.history.atEnd = false;
-      return;
+      return this.history.outdate();
     }
     if (!this.unread.receive(entry.id, this.notifier.weigh(entry), entry.kind)) return;
-    if (followsRecovery(entry) && this.occupancy.archived) this.history.clear();
     this.history.receive(entry);
     if (this.inbox.receive(entry)) this.#needsRecount = true;
     this.alerts.receive(entry);

@@ -1,12 +1,10 @@
 // The button that acknowledges an urgent message, and the people who have or have not done so.
-import { useEffect } from "preact/hooks";
 import { ACKNOWLEDGEMENT, acknowledgementsOf, awaitedMentions, isAcknowledgement } from "../state/acknowledgements";
 import { labelOf } from "../state/people";
 import type { Room } from "../state/room";
 import type { Message } from "../state/transcript";
 import { t } from "../text/catalogue";
 import { compareNames, formatNames, formatTimeOn, summaryOf } from "../text/format";
-import { ignoreFailure } from "../xmpp/link";
 import type { Person } from "../xmpp/people";
 import { Shortened } from "./controls";
 import { Dialog } from "./dialogs/dialog";
@@ -15,7 +13,6 @@ import { Icon } from "./icon";
 import { PersonName } from "./person-name";
 
 const MAX_NAMES_PER_GROUP = 10;
-const RETRY_INTERVAL_MS = 3000;
 
 interface Props {
   room: Room;
@@ -49,7 +46,7 @@ function peopleOf(room: Room, message: Message) {
     time: formatTimeOn(reaction.writtenAt ?? reaction.at, message.at),
   }));
   const mentions =
-    hasEnded(room, message) || room.history.lacksReactions(message)
+    hasEnded(room, message) || message.lacksReactions
       ? []
       : awaitedMentions(message, !!room.info?.showsAddresses, (a, b) => room.isSamePerson(a, b));
   // The button already shows that the user's own acknowledgement is outstanding.
@@ -57,7 +54,7 @@ function peopleOf(room: Room, message: Message) {
     ({ jid, id }) => !room.isSamePerson(jid, room.context.account.jid) && id !== room.ownId,
   );
   const awaited = others.map(({ jid, id, name, label }) => {
-    const nick = label || name.slice(1) || room.history.entries.findLast(({ author }) => id && author === id)?.nick;
+    const nick = label || name.slice(1) || room.history.messages.findLast(({ author }) => id && author === id)?.nick;
     return room.authorOf({ jid, nick: nick || jid || t.mentionedPerson });
   });
   return { acknowledged, awaited };
@@ -111,15 +108,6 @@ const listOf = (people: Person[]) => formatNames(people.map(labelOf));
 
 export function Acknowledgements({ room, message, tabIndex }: Props) {
   const { showDialog } = useShell();
-  const isIncomplete = room.history.lacksReactions(message);
-  const mustLoad = isIncomplete && room.state === "ready" && room.occupancy.archived;
-  useEffect(() => {
-    if (!mustLoad) return;
-    const load = () => void room.history.loadAnswers().catch(ignoreFailure);
-    load();
-    const timer = setInterval(() => room.history.loading || load(), RETRY_INTERVAL_MS);
-    return () => clearInterval(timer);
-  }, [room, mustLoad]);
   const { acknowledged, awaited } = peopleOf(room, message);
   const isOpen = !hasEnded(room, message);
   const line = (mark: "check" | "clock", text: string) => (
@@ -138,7 +126,7 @@ export function Acknowledgements({ room, message, tabIndex }: Props) {
     <>
       {acknowledged.length > 0 && line("check", t.acknowledgedBy(listOf(acknowledged)))}
       {awaited.length > 0 && line("clock", t.notAcknowledgedBy(listOf(awaited)))}
-      {acknowledged.length + awaited.length === 0 && !isIncomplete && isOpen && room.isOwn(message) && (
+      {acknowledged.length + awaited.length === 0 && isOpen && room.isOwn(message) && (
         <p class="answers">
           <Icon name="clock" />
           {t.notAcknowledged}

@@ -9,7 +9,7 @@ import type { Room } from "../state/room";
 import { t } from "../text/catalogue";
 import { formatAge, formatMoment, formatNames, summaryOf } from "../text/format";
 import { type AlertRow, hasEnded, type Mark } from "../xmpp/alerts";
-import { readEntry } from "../xmpp/archive";
+import { lookUp } from "../xmpp/archive";
 import type { Entry } from "../xmpp/entry";
 import type { Draft } from "../xmpp/outgoing";
 import { Problem } from "./controls";
@@ -104,11 +104,14 @@ interface Props {
 function useSummary(list: AlertList, { urgent, message, summary }: AlertRow, entry?: Entry) {
   const { link, rooms, connected } = useShell().client;
   const room = rooms.get(list.room);
-  const loaded = urgent ? (entry ?? room?.messageOf(message)) : undefined;
-  const version = room?.inbox.pending.find(({ id }) => id === message)?.version || message;
-  const id = urgent && connected && !summary && !loaded && version;
+  const loaded = urgent
+    ? (entry ??
+      room?.inbox.pending.find(({ id }) => id === message)?.entry ??
+      (room?.history.isStale ? undefined : room?.messageOf(message)))
+    : undefined;
+  const id = urgent && connected && !summary && !loaded && message;
   const { value } = useLoaded(
-    useCallback(async () => (id ? readEntry(link, list.room, id) : undefined), [link, list, id]),
+    useCallback(async () => (id ? (await lookUp(link, list.room, [id]))[0] : undefined), [link, list, id]),
   );
   const source = loaded ?? value;
   return source ? summaryOf(source) : summary;

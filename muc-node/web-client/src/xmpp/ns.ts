@@ -48,6 +48,7 @@ export const SID = "urn:xmpp:sid:0";
 export const MEMBERS = "urn:warren:members:0";
 export const SITES = "urn:warren:sites:0";
 export const SPOILER = "urn:xmpp:spoiler:0";
+export const STATE = "urn:warren:state:0";
 export const STYLING = "urn:xmpp:styling:0";
 export const UNREAD = "urn:warren:unread:0";
 export const UPLOAD = "urn:xmpp:http:upload:0";
