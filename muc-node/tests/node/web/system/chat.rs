@@ -76,6 +76,9 @@ stories! {
         picture_opens_in_a_viewer,
         photograph_loses_its_location,
     }
+    histories {
+        random_histories_show_as_in_the_whole_log,
+    }
     inbox {
         mention_stays_marked_on_every_device,
         inbox_lists_what_concerns_the_user,
@@ -101,6 +104,15 @@ stories! {
         people_are_listed_by_site,
         namesakes_are_told_apart,
         members_and_bans_take_a_user_name,
+    }
+    present_state {
+        context_of_a_search_result_has_the_later_edits,
+        edited_message_opens_its_original_place,
+        second_reaction_to_an_old_message_keeps_the_first,
+        reply_quotes_a_message_that_is_not_loaded,
+        deletion_and_a_reaction_wait_for_the_link,
+        edit_without_a_connection_shows_in_its_message,
+        take_the_changes_of_an_absence,
     }
     push {
         push_reaches_the_service_worker,
