@@ -45,11 +45,11 @@ export class Log extends FakeLink {
     return String(this.rows.push(row) - 1);
   }
 
-  /** Without a text, the message has no body. */
+  /** Without a text, the entry has no body, and is no message. */
   write(nick: string, text: string, more = "") {
     const id = this.#add({ nick, content: (text && `<body>${text}</body>`) + more });
     const message: Expected = { id, nick, text, corrections: [], reactions: {} };
-    this.messages.set(id, message);
+    if (text) this.messages.set(id, message);
     return message;
   }
 
@@ -86,7 +86,7 @@ export class Log extends FakeLink {
   }
 
   #present({ id, corrections, reactions, retraction, repliesTo: quoted }: Expected): [string, string][] {
-    const versions = corrections.map((version) => `<version id='${version}'/>`).join("");
+    const versions = corrections.map((version) => `<version id='${version}' client-id='sent-${version}'/>`).join("");
     const excerpt = quoted
       ? `<excerpt id='${quoted.id}' nick='${quoted.nick}' occupant-id='${quoted.nick}' removed='${!!quoted.retraction}'>${quoted.text}</excerpt>`
       : "";

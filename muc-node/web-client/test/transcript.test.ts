@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { parse } from "ltx";
 import { type History, MAX_WINDOW_MESSAGES } from "../src/state/history";
 import { buildTranscript } from "../src/state/transcript";
 import { toMessage } from "../src/xmpp/message";
@@ -210,16 +211,17 @@ test("a correction by another person appears under that person's name", async ()
     );
 });
 
-test("entries without a body neither fill the window nor end a load", async () => {
+test("a link to an entry without a body opens the next message", async () => {
   const log = new Log();
   for (let id = 0; id < 502; id++) log.write("hook", id % 251 === 0 ? "Down" : "");
   const history = log.history();
-  const shown = () => history.messages.map(({ id }) => id);
-  await history.loadLatest();
-  assert.deepEqual(shown(), ["251"]);
-  await history.loadOlder();
-  assert.deepEqual([shown(), history.atStart, history.atEnd], [["0", "251"], true, true]);
-  history.clear();
+  const request = log.request.bind(log);
+  let emptyPages = 2;
+  // The room limits its work for each query.
+  log.request = async (...query) =>
+    query[2].toString().includes("<after>1") && emptyPages-- > 0
+      ? parse(`<fin><set><first>150</first><last>150</last></set></fin>`)
+      : request(...query);
   assert.equal(await history.loadAround("100"), "251");
 });
 

@@ -38,6 +38,9 @@ test("the context of a search result has the later edits and reactions", async (
   await openResult(alice, "lifejackets");
   await alice.waitFor("article.linked", "Bring lifejackets");
   assert.match(String(await alice.texts(`[data-id="${erin.idOf(muster)}"]`)), /DECK 5.*\(edited\).*👍 1/);
+
+  await alice.page.goto(`${hq.url}/chat#room=${erin.room}&message=unknown`);
+  await alice.waitFor("[role=status]", "That message is no longer available.");
 });
 
 test("the search result for an edited message opens its original place", async () => {

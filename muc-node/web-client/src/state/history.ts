@@ -172,9 +172,8 @@ export class History {
   /** Moves the window to the message that has a version with this id, and returns the message's id. */
   loadAround(id: string) {
     return this.#load(async () => {
-      const message = await this.fetch(id);
       // The alerts of a large message begin in entries without a body before it.
-      return this.#moveTo(message?.kind === "other" ? await this.#firstAfter(id) : message);
+      return this.#moveTo((await this.fetch(id)) ?? (await this.#firstAfter(id)));
     });
   }
 

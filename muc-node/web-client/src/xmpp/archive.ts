@@ -7,7 +7,7 @@ import * as ns from "./ns";
 import { attr, bare, childText, type Element, isTrue, newRequestId, withoutOverrides, xml } from "./stanza";
 
 export const MAX_IDS_PER_QUERY = 50;
-/** The page size for passing entries without a body. A storm of alerts has hundreds. */
+/** The page size after a page with nothing to show. A storm of alerts has hundreds of entries without a body. */
 const SKIPPED_ENTRIES = 100;
 
 /** An empty `before` selects the newest page, and an empty `after` the oldest. */
@@ -68,11 +68,13 @@ function parseExcerpt(excerpt: Element): Entry {
 }
 
 function parseMessage(entry: Entry, state: Element | undefined): Message {
-  const corrections = state?.getChildren("version").map((version) => attr(version, "id")) ?? [];
+  const message = toMessage(entry);
+  const corrections = state?.getChildren("version") ?? [];
   const excerpt = state?.getChild("excerpt");
   return {
-    ...toMessage(entry),
-    versions: [entry.id, ...corrections],
+    ...message,
+    versions: [entry.id, ...corrections.map((version) => attr(version, "id"))],
+    senderIds: [...message.senderIds, ...corrections.map((version) => attr(version, "client-id"))].filter(Boolean),
     ...(excerpt && { quoted: parseExcerpt(excerpt) }),
     ...(isTrue(attr(state, "incomplete")) && { lacksReactions: true }),
   };
