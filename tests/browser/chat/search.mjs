@@ -55,6 +55,17 @@ test("a search merges rooms, filters, highlights, and opens a result in its cont
   await user.page.evaluate((hash) => (location.hash = hash), `#page=search&within=${network}&from=${today}`);
   await user.waitFor(".search [role=status]", "1 result");
 
+  // A result follows its message, which the user changes beside it.
+  await user.press(".result", "is back");
+  await user.waitFor(".linked", "is back");
+  await user.act("is back", "Edit");
+  await user.waitFor(".intent");
+  await user.write("Zurich is down again");
+  await user.waitFor(".result", "down again");
+  await user.act("down again", "Delete");
+  await user.submitDialog();
+  await user.waitForNo(".result", "Zurich");
+
   await user.open(network);
   await user.chord("Control", "Shift", "F");
   await user.search("check 34", 1);
