@@ -1,7 +1,9 @@
 // A search of several rooms. Each room answers for itself, and a k-way merge orders the results, newest first.
 import { type Criteria, searchArchive } from "../xmpp/archive";
-import { type Entry, isEvent } from "../xmpp/entry";
+import { type Entry, isEvent, parseEntry } from "../xmpp/entry";
 import { failedWith, Failure } from "../xmpp/link";
+import { amend, amendAmong, isTargetOf, type Message } from "../xmpp/message";
+import { attr, bare, type Element } from "../xmpp/stanza";
 import type { Client } from "./client";
 import type { Context } from "./context";
 import { findPeople, isAddress, isCalled } from "./people";
@@ -16,7 +18,7 @@ interface Source {
   room: string;
   criteria: Criteria;
   /** The fetched results that are not shown yet, oldest first. */
-  waiting: Entry[];
+  waiting: Message[];
   cursor: string;
   complete: boolean;
 }
@@ -27,11 +29,12 @@ const newestTime = ({ waiting }: Source) => waiting.at(-1)?.at ?? -Infinity;
 const isMessage = (entry: Entry) => !isEvent(entry) && !entry.removal && !!(entry.text || entry.files?.length);
 
 export class Search {
-  readonly results: { room: string; entry: Entry }[] = [];
+  readonly results: { room: string; entry: Message }[] = [];
   /** The rooms whose results are missing or incomplete. */
   readonly failures = new Map<string, Failure>();
   loading = false;
   #sources: Source[];
+  readonly #stopListening: () => void;
 
   /** Finds the messages that match any of the `alternatives`. */
   constructor(
@@ -42,6 +45,19 @@ export class Search {
     this.#sources = rooms.flatMap((room) =>
       alternatives.map((criteria) => ({ room, criteria, waiting: [], cursor: "", complete: false })),
     );
+    this.#stopListening = context.link.listen((stanza) => this.#receive(stanza));
+  }
+
+  /** The results stay on the screen beside the room, so they follow edits and deletions. */
+  #receive(stanza: Element) {
+    if (attr(stanza, "type") !== "groupchat") return;
+    const room = bare(attr(stanza, "from"));
+    const entry = parseEntry(stanza, Date.now());
+    for (const source of this.#sources) if (source.room === room) source.waiting = amendAmong(source.waiting, entry);
+    const result = this.results.find((other) => other.room === room && isTargetOf(entry, other.entry));
+    if (!result) return;
+    result.entry = amend(result.entry, entry);
+    this.context.changed();
   }
 
   has(id: string) {
@@ -74,6 +90,7 @@ export class Search {
 
   cancel() {
     this.#sources = [];
+    this.#stopListening();
   }
 
   async #fetch(source: Source, max: number) {

@@ -100,6 +100,10 @@ function MentionRow({ room, item }: { room: Room; item: Item }) {
 export function OutsideRow({ mention }: { mention: OutsideMention }) {
   const { client } = useShell();
   const { room, id, entry, roomName, alerts } = mention;
+  // A room sends no edits to a person outside it.
+  useEffect(() => {
+    if (client.connected && mention.entry) void client.outsideMentions.refresh(mention);
+  }, [client, client.connected, mention]);
   return (
     <Row
       link={href({ room, message: id })}
