@@ -21,8 +21,9 @@ pub async fn redeem(addr: SocketAddr, link: &str, username: &str) -> Response {
 
 /// Submits the form from several browsers at once, and returns the only success.
 async fn race(addr: SocketAddr, link: &str) -> Response {
-    let names = ["a", "b", "c", "d", "e", "f"];
-    let mut responses = join_all(names.map(|name| redeem(addr, link, name))).await;
+    // The form of a used link logs in an existing account, so each race has its own names.
+    let names = ["a", "b", "c", "d", "e", "f"].map(|name| format!("{name}{}", &link[link.len() - 6..]));
+    let mut responses = join_all(names.iter().map(|name| redeem(addr, link, name))).await;
     responses.retain(|response| response.status != 404);
     assert!(responses.len() == 1 && responses[0].status == 303, "{responses:?}");
     responses.remove(0)

@@ -180,7 +180,7 @@ async fn form_takes_a_title_unless_it_is_ambiguous_or_the_name_of_another_room()
         site.declare_room(name, &format!("title: {title}"));
     }
     site.ok("reload").await;
-    for (typed, expected) in [("engine+ROOM", "/hooks/engine/"), ("ops", "/hooks/ops/"), ("Deck", "several rooms")] {
+    for (typed, expected) in [("engine+ROOM", "/hooks/engine/"), ("ops", "/hooks/ops/"), ("Deck", "Several rooms")] {
         let page = submit(site.addr, WEBHOOKS, &root, &format!("room={typed}&sender=CI")).await.body;
         assert!(page.contains(expected), "{typed}: {page}");
     }
