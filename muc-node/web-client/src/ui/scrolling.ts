@@ -155,6 +155,8 @@ export class Scroller {
     if (target) {
       box.scrollTop = target.offsetTop - TARGET_MARGIN_PX;
       if (this.#focusesTarget) (target.matches("article") ? target : box).focus({ preventScroll: true });
+      // The target is set again after the next page, by when the user may have moved on to one of its buttons.
+      this.#focusesTarget = false;
       this.#followIfAtBottom(box);
     } else if (history.following) {
       box.scrollTop = box.scrollHeight;
