@@ -52,6 +52,8 @@ export class Scroller {
   #focusesTarget = false;
   /** A visible message, which keeps its place on the screen when the content above it changes. */
   #anchor?: { element: HTMLElement; top: number };
+  /** The last render has drawn the end of the room. The history can be a page ahead of it. */
+  #showsEnd = false;
   #scrollTop = 0;
   #height = 0;
   #paused = false;
@@ -140,7 +142,12 @@ export class Scroller {
     if (following !== history.following) context.changed();
   }
 
-  /** Call it after each render, and in the same frame as each change of the box's size. */
+  onRender(box: HTMLElement) {
+    this.#showsEnd = this.room.history.atEnd;
+    this.onLayout(box);
+  }
+
+  /** Call it in the same frame as each change of the box's size. */
   onLayout(box: HTMLElement) {
     // On a phone, the room's details and the search hide the transcript.
     if (box.clientHeight === 0) return;
@@ -170,7 +177,7 @@ export class Scroller {
 
   #followIfAtBottom(box: HTMLElement) {
     const { history } = this.room;
-    history.following = distanceToBottom(box) < BOTTOM_DISTANCE_PX && (history.atEnd || history.following);
+    history.following = distanceToBottom(box) < BOTTOM_DISTANCE_PX && (this.#showsEnd || history.following);
   }
 
   /** `scrolled` is the distance in pixels by which the user has just scrolled down. */
@@ -182,7 +189,7 @@ export class Scroller {
     this.#height = box.clientHeight;
     if (!this.opened || this.#target || state !== "ready") return;
 
-    if (history.atEnd && distanceToBottom(box) < BOTTOM_DISTANCE_PX) history.following = true;
+    if (this.#showsEnd && history.atEnd && distanceToBottom(box) < BOTTOM_DISTANCE_PX) history.following = true;
     this.#read(box, scrolled);
 
     if (history.loading || this.#paused || !occupancy.archived) return;
@@ -255,7 +262,7 @@ export function useScrolling(room: Room, link?: string) {
     if (ready && !scroller.opened) void scroller.open(link);
   }, [scroller, ready, link]);
   useLayoutEffect(() => {
-    if (ref.current) scroller.onLayout(ref.current);
+    if (ref.current) scroller.onRender(ref.current);
   });
   useLayoutEffect(() => {
     const box = ref.current;
