@@ -19,7 +19,7 @@ import { closeDialog, freePort, invite, pair, removeSites, root, signUp, Site } 
 import { run } from "./web-client.mjs";
 
 /** @typedef {import("./web-client.mjs").Visitor} Visitor */
-/** @typedef {{title: string, priority?: number, click: string}} Notification */
+/** @typedef {{event: string, title: string, priority?: number, click: string}} Notification */
 
 /** The first reminder is due after one minute, and the page of the whole room after five. */
 const FIRST_REMINDER_MS = 60_000;
@@ -217,7 +217,12 @@ async function story(visitor) {
   await inspect(alice, "on-call-acknowledged");
   await tina.page.goto("about:blank");
   if (options.thorough) await waitUntil(firstSentAt + ESCALATION_MS + 20_000);
-  assert.deepEqual([(await pages()).length, await omarsPhone(), await bobsPhone()], [2, [], []]);
+  // An urgent message ends with its acknowledgement, which clears both pages.
+  assert.deepEqual(
+    (await pages()).map(({ event }) => event),
+    ["message", "message", "message_clear", "message_clear"],
+  );
+  assert.deepEqual([await omarsPhone(), await bobsPhone()], [[], []]);
 
   // A webhook of a private room reaches a member on the other site, until it is revoked.
   await omar.page.goto(`${hq.url}/chat`);
