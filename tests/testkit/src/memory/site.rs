@@ -11,7 +11,7 @@ use warren_control::{Change, RoomDeletion};
 use warren_mesh::Input as MemberInput;
 use warren_model::backlog::BacklogLimits;
 use warren_model::config::{ComponentConfig, S2sConfig, Transport};
-use warren_model::notification::{PageReport, PushRequest};
+use warren_model::notification::{PageReached, PageReport, PushRequest, Turn};
 use warren_model::{
     Batch, Body, Completion, Epoch, FilesConfig, Generation, Lane, Now, Object, ObjectKind, ObjectName, PeerConfig,
     Retention, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits, ServiceTimers, Shard, Staff,
@@ -53,6 +53,8 @@ pub struct MemorySite {
     pub pushes: Vec<PushRequest>,
     /// If set, the push service is down, and each page fails with this time until its retry.
     pub push_retry_after: Option<Duration>,
+    /// Whether the recipients have an ntfy topic, so that the room learns of each page that reaches one.
+    pub has_phones: bool,
     /// The deliberate faults of the rooms, from the next start on.
     pub faults: warren_room::FaultInjection,
     /// The number of commits so far.
@@ -87,6 +89,7 @@ impl MemorySite {
             has_random_epochs: false,
             pushes: Vec::new(),
             push_retry_after: None,
+            has_phones: false,
             faults: warren_room::FaultInjection::default(),
             commits: 0,
         }
@@ -368,12 +371,14 @@ impl MemorySite {
     fn execute(&mut self, index: usize, requests: Vec<Request>, now: Now) -> Result<()> {
         let mut queue: VecDeque<(usize, Request)> = requests.into_iter().map(|request| (index, request)).collect();
         while let Some((index, request)) = queue.pop_front() {
-            let Some((index, input)) = self.execute_request(index, request)? else { continue };
-            let node = self.running.as_mut().and_then(|running| running.nodes.get_mut(index));
-            let Some(node) = node else { continue };
-            let mut more = Vec::new();
-            node.node.handle(input, now, &mut more);
-            queue.extend(more.into_iter().map(|request| (index, request)));
+            let reached = self.reach_phones(&request).map(|reached| (index, Input::PageReached(reached)));
+            for (index, input) in reached.into_iter().chain(self.execute_request(index, request)?) {
+                let node = self.running.as_mut().and_then(|running| running.nodes.get_mut(index));
+                let Some(node) = node else { continue };
+                let mut more = Vec::new();
+                node.node.handle(input, now, &mut more);
+                queue.extend(more.into_iter().map(|request| (index, request)));
+            }
         }
         Ok(())
     }
@@ -418,14 +423,34 @@ impl MemorySite {
         Ok(Some((index, input)))
     }
 
+    fn reach_phones(&self, request: &Request) -> Option<PageReached> {
+        let Request::Push(request) = request else { return None };
+        let due = request.due?;
+        (self.has_phones && self.takes(request)).then(|| PageReached {
+            page: request.notification.clone(),
+            due,
+            users: request.recipients.iter().map(|(user, _)| user.clone()).collect(),
+            is_ntfy: true,
+        })
+    }
+
+    /// Whether the push service gets the request, and takes it.
+    fn takes(&self, request: &PushRequest) -> bool {
+        self.push_retry_after.is_none() && turn(request) == Turn::Now
+    }
+
     /// Returns the report, if the request is for a page.
     fn push(&mut self, request: PushRequest) -> Option<Input> {
-        let retry_after = self.push_retry_after;
+        let retry_after = match turn(&request) {
+            Turn::Now => self.push_retry_after,
+            Turn::After(wait) => Some(wait),
+            Turn::Taken => None,
+        };
         let report = request.due.map(|due| {
             let users = request.recipients.iter().map(|(user, _)| user.clone()).collect();
             Input::Paged(request.notification.room.clone(), PageReport { due, users, retry_after })
         });
-        if retry_after.is_none() {
+        if self.takes(&request) {
             self.pushes.push(request);
         }
         report
@@ -556,4 +581,8 @@ pub(super) fn declared_service(decl: &SiteDecl) -> ServiceConfig {
         files: decl.uploaders.as_ref().map(|_| FilesConfig::new(format!("https://{}", decl.name))),
         ..service(&decl.domain, "")
     }
+}
+
+fn turn(request: &PushRequest) -> Turn {
+    request.notification.alert.as_ref().map_or(Turn::Now, |alert| alert.shared_phone)
 }

@@ -135,8 +135,15 @@ pub(super) fn on_append(room: &mut Room, logged: &DecodedRow, content: &Content)
     let has_shared_phones = info.config().has_equal_sites()
         && info.site().groups.as_ref().is_some_and(|groups| groups.shared_topics().next().is_some());
     let has_text = content.has("body", ns::CLIENT);
-    if has_shared_phones && logged.row.ingress.is_some() && (has_text || !paging_ids(content).is_empty()) {
-        room.features.push.pages.gather(has_text, room.outbox.now().mono);
+    if let Some(peer) = &logged.row.ingress
+        && has_shared_phones
+        && (has_text || !paging_ids(content).is_empty())
+    {
+        let now = room.outbox.now().mono;
+        room.features.push.pages.gather(has_text, now);
+        if room.topology().awaits_backlog(peer, now) {
+            room.features.push.pages.turns.note_backlog(now);
+        }
     }
     deliveries::on_append(room, logged, content);
 }

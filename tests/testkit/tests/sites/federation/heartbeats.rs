@@ -1,6 +1,7 @@
 //! Silence is an alert. `SEED=7` runs only that seed and prints a trace, and `SEEDS=300` runs that many.
 
 mod clusters;
+mod ringing;
 
 use std::time::Duration;
 

@@ -47,6 +47,8 @@ pub(super) struct Turns {
     requested_at: BTreeMap<UnixMs, Duration>,
     /// The arrival of the other sites' recent pages, and the number of their alerts.
     recent: VecDeque<(Duration, u64)>,
+    /// When a backlog has last brought an alert.
+    backlog_at: Option<Duration>,
 }
 
 impl Turns {
@@ -64,14 +66,20 @@ impl Turns {
         self.recent.push_back((now, alerts));
     }
 
+    pub(super) fn note_backlog(&mut self, now: Duration) {
+        self.backlog_at = Some(now);
+    }
+
     /// How much longer this site waits with a page that fell due at `due`, and that it has not owed before `since`.
     pub(super) fn wait(&self, due: UnixMs, since: Duration, readers: Readers<'_>) -> Duration {
         let now = readers.view.now.mono;
+        let start = self.requested_at.range(due..).next().map_or(now, |(_, at)| *at).max(since);
         let rank = readers.rank();
         if rank == 0 {
-            return Duration::ZERO;
+            // In a backlog, the entries of the others' pages follow their alert. This wait ends before the next turn.
+            let follows_backlog = self.backlog_at.is_some_and(|at| now < at + TURN);
+            return if follows_backlog { (start + TURN / 2).saturating_sub(now) } else { Duration::ZERO };
         }
-        let start = self.requested_at.range(due..).next().map_or(now, |(_, at)| *at).max(since);
         // In a storm, the site whose turn it is paces its pages.
         let recent = self.recent.iter().filter(|(at, _)| now < *at + PACING_MEMORY);
         let pause = pause_after(recent.map(|(_, alerts)| *alerts).fold(0, u64::saturating_add));

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use warren_model::{
-    Affiliation, ClientsConfig, Endpoint, EqualSite, EqualSites, FederationConfig, Heartbeat, RoomConfig, Webhook,
+    Affiliation, ClientsConfig, Endpoint, EqualSite, EqualSites, FederationConfig, Group, Groups, Heartbeat,
+    RoomConfig, UnixMs, Webhook,
 };
 use warren_node::Input;
 use warren_node::admin::{Command, Id, Notification, Post, Report, Response, RoomCommand, Status};
@@ -27,6 +28,7 @@ pub struct Clusters {
     /// The name of each alert that any site has listed.
     opened: BTreeMap<Id, String>,
     stalled: BTreeSet<usize>,
+    start: UnixMs,
     seconds: u64,
     posts: usize,
 }
@@ -54,6 +56,7 @@ impl Clusters {
         }
         network.clock_offsets = (0..sites).map(|_| Duration::from_secs(network.rng.below(60))).collect();
         let mut clusters = Self {
+            start: network.now(0).wall,
             network,
             without_alertmanager: BTreeSet::new(),
             opened: BTreeMap::new(),
@@ -76,7 +79,7 @@ impl Clusters {
         clusters
     }
 
-    fn pause(&mut self) {
+    pub fn pause(&mut self) {
         let time = Duration::from_millis(self.network.rng.below(3000));
         self.network.advance(time);
     }
@@ -110,6 +113,36 @@ impl Clusters {
 
     fn read_accounts(&mut self, site: usize) {
         self.network.on(site, |site, now| site.handle_on_all(|| Input::Blocklists(Arc::default()), now));
+        if self.network.sites[site].has_phones {
+            let mut groups = Groups::default();
+            for group in [Group::Pageable, Group::SharedTopic(1)] {
+                groups.insert(group, format!("member@{}", accounts(site)).parse().unwrap());
+            }
+            let groups = Arc::new(groups);
+            self.network.on(site, |site, now| site.handle_on_all(|| Input::Groups(groups.clone()), now));
+        }
+    }
+
+    /// Gives the member one phone for all sites.
+    pub fn share_phone(&mut self) {
+        for site in 0..self.network.sites.len() {
+            self.network.sites[site].has_phones = true;
+            self.read_accounts(site);
+        }
+        self.run(5 * SECOND);
+    }
+
+    /// How often that phone has rung for each attempt of the alerts with this name, from the first attempt on.
+    pub fn rings(&self, name: &str) -> Vec<usize> {
+        let ids: Vec<_> = self.opened.iter().filter(|(_, it)| *it == name).map(|(id, _)| id.to_string()).collect();
+        let pages = self.network.sites.iter().flat_map(|site| &site.pushes).filter(|request| request.due.is_some());
+        let mut rings = BTreeMap::<_, usize>::new();
+        for attempt in pages.flat_map(|page| &page.notification.alert).flat_map(|alert| &alert.attempts) {
+            if attempt.scope.split(' ').any(|scope| ids.iter().any(|id| scope == id)) {
+                *rings.entry(attempt.number).or_default() += 1;
+            }
+        }
+        (1..=rings.keys().last().copied().unwrap_or(0)).map(|number| rings.get(&number).copied().unwrap_or(0)).collect()
     }
 
     /// Ends a site so that the others notice only its silence.
@@ -177,10 +210,19 @@ impl Clusters {
 
     /// Posts a complete notification of one group.
     pub fn post(&mut self, site: usize, alerts: &[(&str, Status)]) {
+        self.post_group(site, Id(1), None, alerts);
+    }
+
+    /// Fires a critical alert outside the heartbeat's group. Its start is the same on all sites.
+    pub fn fire(&mut self, site: usize, name: &str) {
+        self.post_group(site, Id(2), Some(self.start), &[(name, Status::Paging)]);
+    }
+
+    fn post_group(&mut self, site: usize, group: Id, start: Option<UnixMs>, alerts: &[(&str, Status)]) {
         let report = |&(name, status): &(&str, Status)| Report {
             key: Id::of(&[name]),
-            occurrence: None,
-            start: None,
+            occurrence: start.map(|_| Id::of(&[name, "start"])),
+            start,
             end: None,
             status,
             name: name.into(),
@@ -194,11 +236,7 @@ impl Clusters {
             id: format!("p{}", self.posts),
             text: "from Alertmanager".into(),
             urgent: false,
-            notification: Some(Notification {
-                group: Id(1),
-                is_complete: true,
-                alerts: alerts.iter().map(report).collect(),
-            }),
+            notification: Some(Notification { group, is_complete: true, alerts: alerts.iter().map(report).collect() }),
         };
         self.command(site, &RoomCommand::Post(post));
     }
