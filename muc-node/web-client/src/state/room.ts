@@ -402,7 +402,7 @@ export class Room {
     const isUnchanged = text.trimEnd() === this.textOf(this.messageOf(id) ?? message).trimEnd();
     if (isUnchanged && !this.outbox.editOf(message)?.held) return;
     const draft = { text, urgent, files, edits: id, replaces: target ?? senderId };
-    this.send(this.mentions.attach({ ...draft, reply: reply && { id: reply.id, nick: "" } }));
+    this.send(this.mentions.attach({ ...draft, reply: reply && { id: reply.id, nick: "" } }, message));
   }
 
   async rename(nick: string) {
