@@ -67,6 +67,10 @@ pub struct Message {
     /// moderated the message and this room is configured to hide such messages at first.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub retracted: Option<ByteBuf>,
+    /// In the tombstone of a correction: the id that it named. Concurrent retractions can give the versions of one message
+    /// different `<retracted/>` elements.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub corrected: Option<Box<str>>,
     /// When the room clears the `content` of such a hidden message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub hidden_until: Option<UnixMs>,

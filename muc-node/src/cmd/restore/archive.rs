@@ -267,6 +267,7 @@ impl ExportedMessage {
             lang: self.lang,
             // The text of a hidden message stays in the export. Nothing would delete it from the store.
             content: if is_retracted { Vec::new() } else { content.bytes().to_vec() }.into(),
+            corrected: None,
             hidden_until: None,
             retracted: tombstone.map(|tombstone| tombstone.bytes().to_vec().into()),
             early: false,

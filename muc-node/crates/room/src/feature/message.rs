@@ -134,6 +134,7 @@ pub(crate) fn log_local_message(
                 origin: None,
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
+                corrected: None,
                 hidden_until: None,
                 early: false,
                 recovered: false,

@@ -23,6 +23,7 @@ use super::message::broadcast_message;
 use super::moderate::{self, Request};
 use crate::federation::FederationState;
 use crate::io::ReadId;
+use crate::mention::corrected_id;
 use crate::payload::{Message, Payload};
 use crate::reader::Reader;
 use crate::render::{contains, delay};
@@ -487,6 +488,8 @@ pub(super) fn tombstone_message(
     for (version, mut updated) in removed {
         super::webhook::repeat_ends(room, &version);
         updated.retracted = Some(tombstone.clone().into());
+        let content = Content::from_canonical(&updated.content).unwrap_or_default();
+        updated.corrected = corrected_id(&content).filter(|id| id.len() <= MAX_TOMBSTONE_ID_BYTES).map(Box::from);
         if is_hidden {
             keep_text_for_now(room, version.row.seq, &mut updated);
         } else {

@@ -270,13 +270,13 @@ impl Present {
 
     /// Adds what it takes to know the version that precedes this one.
     fn add_ancestry_needs(&self, version: &Entry, needs: &mut Needs) {
-        let is_correction = version.kind == Kind::Correction;
-        let has_predecessor = is_correction && self.entries.corrected_by(version).is_some();
+        let is_correction = version.corrects.is_some();
+        let has_predecessor = self.entries.corrected_by(version).is_some();
         let is_certain = has_predecessor && version.target.len() >= MIN_UNIQUE_ID_BYTES;
         if is_correction && !is_certain && !self.traced.contains(&version.seq()) {
             needs.corrections.push(version.seq());
         }
-        if !has_predecessor {
+        if !has_predecessor || version.kind == Kind::Tombstone {
             needs.keys.extend(version.amends.filter(|key| !self.read_keys.contains(key)));
         }
     }

@@ -140,6 +140,7 @@ impl Sequence<'_> {
                 origin: origin.clone(),
                 content: ByteBuf::from(content.bytes().to_vec()),
                 retracted: None,
+                corrected: None,
                 hidden_until: None,
                 recovered: false,
                 late: false,

@@ -246,6 +246,23 @@ fn removed_message_appears_once_and_leaves_no_text() {
 }
 
 #[test]
+fn versions_with_different_tombstones_appear_once() {
+    let mut harness = busy_room();
+    let original = send(&mut harness, ALICE, "m1", &body("secret"));
+    fill(&mut harness);
+    let edit = send(&mut harness, ALICE, "second-version", &correction("secret, edited", "m1"));
+    send(&mut harness, ALICE, "x", &retraction(&original));
+    // Another site sends one retraction for each end of the versions, and their lookups can overlap.
+    rewrite(&mut harness, "second-version", |row| {
+        let Some(Payload::Message(mut message)) = Payload::decode(&row.payload) else { panic!() };
+        message.retracted = Some(format!("<retracted xmlns='{}' id='y'/>", ns::RETRACT).into_bytes().into());
+        LogRow { payload: Payload::Message(message).encode(), ..row }
+    });
+    assert_eq!(pages(&mut harness, 50), ["† | †"]);
+    assert_eq!(select(&mut harness, &[("ids", &edit)]), ["† | †"]);
+}
+
+#[test]
 fn text_that_the_log_keeps_after_a_removal_is_not_returned() {
     let mut harness = busy_room();
     let original = send(&mut harness, ALICE, "m1", &body("secret"));

@@ -24,7 +24,7 @@ const LAST: Order = (UnixMs(u64::MAX), Seq(u64::MAX));
 pub(super) enum Kind {
     Original,
     Correction,
-    /// A removed original or correction. Nothing tells which of the two it was.
+    /// A removed original or correction.
     Tombstone,
     Reactions,
     Retraction,
@@ -55,6 +55,8 @@ pub(super) struct Entry {
     pub target: Box<str>,
     /// The key under which the store finds this entry.
     pub amends: Option<Key>,
+    /// The key of the id that a correction names, or has named before its removal.
+    pub corrects: Option<Key>,
     /// The keys under which the store finds this entry's amendments: that of its stanza id, then those of its client ids.
     pub keys: SmallVec<[Key; 3]>,
     identity: Identity,
@@ -102,9 +104,14 @@ impl Entry {
         };
         let target = match amendment {
             Some(Amendment::Correction(id) | Amendment::Reactions(id) | Amendment::Retraction(id)) => id,
-            None => Box::default(),
+            None => message.corrected.clone().unwrap_or_default(),
         };
-        Some(Self { logged, id, content, kind, target, amends, keys, identity })
+        let corrects = match kind {
+            Kind::Correction => amends,
+            Kind::Tombstone if !target.is_empty() => Some(Key::of_client_id(row, &target)),
+            _ => None,
+        };
+        Some(Self { logged, id, content, kind, target, amends, corrects, keys, identity })
     }
 
     pub(super) fn seq(&self) -> Seq {
@@ -218,21 +225,20 @@ impl Entries {
 
     /// The version that a correction names. If a client reuses an id, that is the newest earlier one which has it.
     pub(super) fn corrected_by(&self, correction: &Entry) -> Option<&Entry> {
-        let key = correction.amends?;
+        let key = correction.corrects?;
         let is_own = |entry: &&Entry| entry.author() == correction.author();
         self.between(&self.named, key, FIRST, correction.order()).rfind(is_own).or_else(|| {
-            // The author's clock was set back. Only a correction names another version, so this forms no cycle.
+            // The author's clock was set back. Only this step leads to a later time, and an original ends the chain.
             let later = self.between(&self.named, key, correction.order(), LAST);
             let next = later.filter(is_own).find(|entry| entry.seq() != correction.seq())?;
-            (next.kind != Kind::Correction && next.seq() < correction.seq()).then_some(next)
+            (next.kind == Kind::Original && next.seq() < correction.seq()).then_some(next)
         })
     }
 
     /// An earlier version of the same message. Without the original, the first correction takes its place.
     pub(super) fn earlier(&self, version: &Entry) -> Option<&Entry> {
         let key = version.amends?;
-        let corrected = if version.kind == Kind::Correction { self.corrected_by(version) } else { None };
-        corrected.or_else(|| {
+        self.corrected_by(version).or_else(|| {
             self.between(&self.amending, key, FIRST, version.order()).find(|entry| entry.author() == version.author())
         })
     }

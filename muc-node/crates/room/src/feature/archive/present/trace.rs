@@ -29,7 +29,7 @@ impl Trace {
         let newest = corrections.iter().map(|entry| entry.seq()).max().unwrap_or_default();
         Self {
             corrections: corrections.iter().map(|entry| entry.seq()).collect(),
-            keys: corrections.iter().filter_map(|entry| entry.amends).collect(),
+            keys: corrections.iter().filter_map(|entry| entry.corrects).collect(),
             lookup: Lookup {
                 room: view.info.id(),
                 terms: terms.into_iter().collect(),
