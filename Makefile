@@ -54,14 +54,14 @@ run-kind:        ## Everyday: Run the operator and two federated sites in a kind
 	$(MAKE) images PROFILE=$(PROFILE) PREFIX=localhost
 	@exec ./examples/kubernetes/run-kind $(TARGET)
 
-web-client:      ## Packages: Build the web client into target/web-client, where a built muc-node finds it (needs npm)
+web-client:      ## Packages: Build the web client into target/web-client, where a built muc-node finds it (needs Node.js 26)
 	@./packages/web-client $(TARGET)/web-client
 
 deps:            ## Prerequisites: Install the servers and clients that system tests use, from the distribution
 	@./tests/install-servers curl libfaketime pgbouncer postgresql prometheus prometheus-alertmanager iproute2 python3-slixmpp python3-aioxmpp go-sendxmpp
 
 browser:         ## Prerequisites: Install Chromium, Converse.js and an OpenID provider for system tests (CHROMIUM=PATH uses another browser)
-	@./tests/install-servers $(if $(CHROMIUM),,chromium chromium-headless-shell) libnss3-tools npm
+	@./tests/install-servers $(if $(CHROMIUM),,chromium chromium-headless-shell) libnss3-tools
 	@./tests/browser/install
 	@./tests/browser/install muc-node/web-client
 	@./packages/web-client $(TARGET)/web-client
@@ -89,14 +89,14 @@ test-run: test-build ## Tests: Test the program that make run builds, which has 
 	$(MAKE) run-build PROFILE=quick
 	WARREN_TEST_BINARY=$(abspath $(TARGET))/quick/muc-node $(TEST) --test node -- web::dev:: commands::init:: --skip system::
 
-test-web-client: ## Tests: Run the web client's unit tests (needs npm)
+test-web-client: ## Tests: Run the web client's unit tests (needs Node.js 26)
 	@./tests/browser/install muc-node/web-client
 	cd muc-node/web-client && npm test
 
 # Ubuntu has no firefox-esr, so an installed Firefox comes first.
 test-browsers: export FIREFOX ?= $(shell command -v firefox-esr || command -v firefox)
 test-browsers:   ## Tests: Run a short story of the web client in Firefox and WebKit (as root; FIREFOX=PATH selects the program)
-	@./tests/install-servers $(if $(FIREFOX),,firefox-esr) webkit2gtk-driver xvfb xauth npm
+	@./tests/install-servers $(if $(FIREFOX),,firefox-esr) webkit2gtk-driver xvfb xauth
 	@./tests/browser/install
 	@./packages/web-client $(TARGET)/web-client
 	$(BUILD)

@@ -4,12 +4,12 @@
 #     docker build -f images/Dockerfile --build-arg WARREN_COMMIT=$(git rev-parse HEAD) --target $name -t localhost/$name:0.6.0 .
 #     kind load docker-image localhost/$name:0.6.0
 #   done
-FROM docker.io/library/node:22-bookworm-slim AS web-client
+FROM docker.io/library/node:26-bookworm-slim AS web-client
 COPY packages/web-client /src/packages/
 COPY muc-node/web-client /src/muc-node/web-client
 RUN /src/packages/web-client /web-client
 
-FROM docker.io/library/rust:1.95-bookworm AS build
+FROM docker.io/library/rust:1.100-bookworm AS build
 WORKDIR /src
 COPY . .
 # The build context has no .git, from which the programs would otherwise take their commit.

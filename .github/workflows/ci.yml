@@ -24,7 +24,9 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95 --profile minimal --component rustfmt,clippy && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal --component rustfmt,clippy && rustup default 1.100
+      - uses: actions/setup-node@v4
+        with: {node-version: 26}
       - run: sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE,CHROMIUM,NEXTEST_FLAKY_RESULT bash .ci/run
 
   advisories:
@@ -46,7 +48,9 @@ jobs:
     timeout-minutes: 150
     steps:
       - uses: actions/checkout@v4
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
+      - uses: actions/setup-node@v4
+        with: {node-version: 26}
       # The tests run without root, so they cannot install packages themselves.
       - run: sudo make deps && sudo tests/install-servers libnss3-tools
       - run: go install sigs.k8s.io/kind@v0.30.0 && echo "$(go env GOPATH)/bin" >> "$GITHUB_PATH"
@@ -82,7 +86,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: {fetch-depth: 0}
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: rustup toolchain install 1.100 --profile minimal && rustup default 1.100
+      - uses: actions/setup-node@v4
+        with: {node-version: 26}
       - run: >-
           sudo --preserve-env=PATH,HOME,CARGO_HOME,RUSTUP_HOME,CONDA_EXE,CHROMIUM
           make test-nightly ONLY=${{ matrix.stage }} FULL_SIZE=1

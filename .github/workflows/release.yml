@@ -21,7 +21,7 @@ jobs:
     runs-on: ubuntu-24.04
     # Programs that are linked on Debian 12 run on newer systems, but not vice versa. They link glibc dynamically: a static
     # glibc loads the host's NSS modules for a host-name lookup, and can crash in them.
-    container: docker.io/library/rust:1.95-bookworm
+    container: docker.io/library/rust:1.100-bookworm
     defaults:
       run: {shell: bash}
     timeout-minutes: 180
@@ -30,10 +30,12 @@ jobs:
       - run: grep -q "^version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
       - uses: mamba-org/setup-micromamba@v2
         with: {micromamba-binary-path: /usr/local/bin/micromamba}
+      - uses: actions/setup-node@v4
+        with: {node-version: 26}
       - run: |
           git config --global --add safe.directory "$PWD"
           apt-get update
-          apt-get install -y --no-install-recommends npm zstd crossbuild-essential-arm64 qemu-user
+          apt-get install -y --no-install-recommends zstd crossbuild-essential-arm64 qemu-user
           rustup target add aarch64-unknown-linux-gnu
       - run: make release ARCH=${{ matrix.architecture }} PREFIX="${REGISTRY,,}" KEY="${COSIGN_KEY:+env://COSIGN_KEY}"
         env:

@@ -320,7 +320,7 @@ fn located(problem: &Problem, source: Option<&Source<'_>>) -> Diagnostic {
     let location = source.map(|s| s.node.locate(&problem.field));
     Diagnostic {
         severity: Severity::Error,
-        file: source.map(|s| s.file.to_owned()).unwrap_or_default(),
+        file: source.map_or_default(|s| s.file.to_owned()),
         document: source.map(|s| s.document),
         line: location.map(|Location { line, .. }| line),
         column: location.map(|Location { column, .. }| column),

@@ -157,7 +157,7 @@ impl C2s {
 
     /// The time until that certificate expires.
     pub fn certificate_lifetime(&self) -> Duration {
-        self.shared.certificate.as_ref().map(Certificate::lifetime).unwrap_or_default()
+        self.shared.certificate.as_ref().map_or_default(Certificate::lifetime)
     }
 }
 

@@ -284,7 +284,7 @@ fn services_in(snapshot: &Snapshot, namespace: &str) -> impl Iterator<Item = Ser
 }
 
 fn missing_tls_secret(service: &MucService) -> Refusal {
-    let secret = service.spec.tls.as_ref().map(|t| t.secret_name.as_str()).unwrap_or_default();
+    let secret = service.spec.tls.as_ref().map_or_default(|t| t.secret_name.as_str());
     Refusal {
         reason: Reason::Invalid(Validation::SecretNotFound),
         message: format!(

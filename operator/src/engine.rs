@@ -202,7 +202,7 @@ fn enqueue_orphans(ctx: &Context, service: &ServiceKey) {
 /// Counts the services that have `Available=False` and are not scaled to zero.
 fn count_unavailable(ctx: &Context) -> usize {
     let down = |service: &MucService| {
-        let conditions = service.status.as_ref().map(|status| status.conditions.as_slice()).unwrap_or_default();
+        let conditions = service.status.as_ref().map_or_default(|status| status.conditions.as_slice());
         service.spec.replicas != Some(0) && get(conditions, AVAILABLE).is_some_and(|c| c.status == "False")
     };
     ctx.stores.services.state().iter().filter(|read| read.0.as_ref().is_ok_and(down)).count()

@@ -175,7 +175,7 @@ fn convert_recovery(recovery: &Recovery) -> RecoveryStatus {
 fn convert_site(peer: &PeerSummary) -> SiteStatus {
     let site = &peer.site;
     // The API server keeps whole seconds, and a fraction would make each status differ from the stored one.
-    let time = |time: Timestamp| Timestamp::from_second(time.as_second()).ok().map(Time);
+    let time = |time: jiff::Timestamp| Timestamp::from_second(time.as_second()).ok().map(Time);
     SiteStatus {
         state: format!("{:?}", site.state),
         expires: site.expires.and_then(time),

@@ -124,7 +124,7 @@ impl Planner {
         if room.is_some_and(|room| self.rooms.get(name).is_some() || has_outdated_status(room)) {
             update.edited_rooms.insert(name.clone());
         }
-        self.snapshot.set_references(source, name, room.map(room_secrets).unwrap_or_default());
+        self.snapshot.set_references(source, name, room.map_or_default(room_secrets));
         self.rooms.set(name, room.cloned());
     }
 

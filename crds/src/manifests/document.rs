@@ -149,7 +149,7 @@ fn unsupported_kind(node: &Node, api: &str, kind: &str, is_warren_kind: bool) ->
         let remedy = format!("write apiVersion: {expected_api}");
         return fault(node.locate("apiVersion"), "apiVersion", Reason::UnknownKind, message, remedy);
     }
-    let suggestion = closest(kind, ["Secret"]).map(|k| format!("; did you mean {k:?}?")).unwrap_or_default();
+    let suggestion = closest(kind, ["Secret"]).map_or_default(|k| format!("; did you mean {k:?}?"));
     let message = format!("{api} {kind} is not read by muc-node");
     let remedy = format!("only {warren_api} and v1/Secret are read{suggestion}");
     fault(node.locate("kind"), "kind", Reason::NotRead, message, remedy)

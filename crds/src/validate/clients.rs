@@ -67,10 +67,9 @@ pub(super) fn service(
             .collect(),
         open_to: Some(open_to("spec.clients.openTo", &spec.open_to, finding)),
         require_tls: spec.require_tls.unwrap_or(default.require_tls),
-        proxy: spec.proxy.as_ref().map(|spec| proxy(spec, finding)).unwrap_or_default(),
+        proxy: spec.proxy.as_ref().map_or_default(|spec| proxy(spec, finding)),
         accounts: (spec.accounts_secret_ref.as_ref())
-            .map(|reference| accounts::resolve(reference, &spec.domain, ns, secrets, finding))
-            .unwrap_or_default(),
+            .map_or_default(|reference| accounts::resolve(reference, &spec.domain, ns, secrets, finding)),
         oidc: spec.oidc.as_ref().map(|spec| oidc(spec, ns, secrets, finding)),
         guests: match spec.guests.unwrap_or_default() {
             GuestsSpec::Disabled => Guests::Disabled,

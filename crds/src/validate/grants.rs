@@ -22,7 +22,7 @@ pub fn room_grants(room: &FederatedRoom, secrets: &Secrets, is_unread: impl Fn(&
     };
     let spec = &room.spec;
     let password = spec.config.as_ref().and_then(|config| config.password_secret_ref.as_ref());
-    let entries = spec.affiliations.as_ref().map(|listed| listed.entries.as_slice()).unwrap_or_default();
+    let entries = spec.affiliations.as_ref().map_or_default(|listed| listed.entries.as_slice());
     let hash = |reference: SecretKeyRef| match read(&reference) {
         Source::Unread => Source::Unread,
         Source::Present(token) if tokens::is_strong(&token) => Source::Present(tokens::hash(&token)),

@@ -53,9 +53,9 @@ pub(super) fn check(
     if anonymity == Anonymity::SemiAnonymous {
         check_jid_exposure(object, host, local.as_deref(), context, finding);
     }
-    let entries = spec.affiliations.as_ref().map(|a| a.entries.as_slice()).unwrap_or_default();
-    let domains = host.map(|host| Domains::of_site(host, context)).unwrap_or_default();
-    let policy = spec.affiliations.as_ref().map(|a| a.policy).unwrap_or_default();
+    let entries = spec.affiliations.as_ref().map_or_default(|a| a.entries.as_slice());
+    let domains = host.map_or_default(|host| Domains::of_site(host, context));
+    let policy = spec.affiliations.as_ref().map_or_default(|a| a.policy);
     let of_tenant = tenant.map(|tenant| ArchiveSpec { max_bytes: tenant.max_archive_bytes, ..ArchiveSpec::default() });
     let archives = [spec.archive.as_ref(), of_tenant.as_ref(), host.and_then(|host| host.spec.archive.as_ref())];
     let retention = retention(&archives, finding);

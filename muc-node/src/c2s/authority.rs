@@ -76,15 +76,15 @@ impl Authority {
     /// # Errors
     /// If `key` is not that of `certificate`.
     pub fn new(certificate: CertificateDer<'static>, key: KeyPair) -> anyhow::Result<Self> {
-        let parsed = parse(&certificate)?.tbs_certificate;
+        let parsed = parse(&certificate)?.tbs_certificate().clone();
         ensure!(
-            parsed.subject_public_key_info.subject_public_key.raw_bytes() == key.der_bytes(),
+            parsed.subject_public_key_info().subject_public_key.raw_bytes() == key.der_bytes(),
             "the key is not the CA's"
         );
-        let subject: Vec<_> = parsed.subject.0.iter().flat_map(|part| part.0.iter()).collect();
+        let subject: Vec<_> = parsed.subject().iter().collect();
         let [name] = subject[..] else { anyhow::bail!("the CA was not made by muc-node") };
         let params = with_validity(str::from_utf8(name.value.value())?, 0, 0)?;
-        let first_day = day_of(parsed.validity.not_before);
+        let first_day = day_of(parsed.validity().not_before);
         Ok(Self { certificate, issuer: Issuer::new(params, key), first_day, last_day: last_day(&parsed) })
     }
 
@@ -125,7 +125,8 @@ impl Authority {
     /// Whether this CA was created for exactly these names.
     pub fn is_for(&self, names: &[String]) -> bool {
         let permitted = |certificate: &[u8]| {
-            let constraints = parse(certificate).ok()?.tbs_certificate.get::<x509_cert::ext::pkix::NameConstraints>();
+            let constraints =
+                parse(certificate).ok()?.tbs_certificate().get_extension::<x509_cert::ext::pkix::NameConstraints>();
             constraints.ok()??.1.to_der().ok()
         };
         let mut params = CertificateParams::default();
@@ -166,7 +167,7 @@ pub(crate) fn pem(certificate: &[u8]) -> String {
 
 /// The host names in a site's certificate. Its CA can also vouch for their subdomains.
 pub(crate) fn host_names(certificate: &[u8]) -> Vec<String> {
-    let names = parse(certificate).map(|parsed| names_of(&parsed.tbs_certificate)).unwrap_or_default();
+    let names = parse(certificate).map_or_default(|parsed| names_of(parsed.tbs_certificate()));
     names.into_iter().filter(|name| name.parse::<IpAddr>().is_err()).collect()
 }
 
@@ -174,7 +175,7 @@ pub(crate) fn host_names(certificate: &[u8]) -> Vec<String> {
 pub(crate) fn renew(files: &Files, (chain, key, _): &mut Identity, today: i64) -> io::Result<Option<Authority>> {
     let Some(authority) = Authority::of_chain(chain, &files.key) else { return Ok(None) };
     let successor = || -> anyhow::Result<_> {
-        let leaf = parse(&chain[0])?.tbs_certificate;
+        let leaf = parse(&chain[0])?.tbs_certificate().clone();
         if today < last_day(&leaf) - DAYS_AFTER_PERIOD {
             return Ok(None);
         }
@@ -188,13 +189,13 @@ pub(crate) fn renew(files: &Files, (chain, key, _): &mut Identity, today: i64) -
 }
 
 pub(crate) fn is_self_signed(certificate: &[u8]) -> bool {
-    parse(certificate).is_ok_and(|parsed| parsed.tbs_certificate.issuer == parsed.tbs_certificate.subject)
+    parse(certificate).is_ok_and(|parsed| parsed.tbs_certificate().issuer() == parsed.tbs_certificate().subject())
 }
 
 /// Whether a CA from [`Authority::generate`] has issued the certificate.
 pub(crate) fn is_from_site_ca(certificate: &[u8]) -> bool {
     let prefix = format!("CN={CA_NAME_PREFIX}");
-    parse(certificate).is_ok_and(|parsed| parsed.tbs_certificate.issuer.to_string().starts_with(&prefix))
+    parse(certificate).is_ok_and(|parsed| parsed.tbs_certificate().issuer().to_string().starts_with(&prefix))
 }
 
 fn parse(certificate: &[u8]) -> anyhow::Result<x509_cert::Certificate> {
@@ -202,7 +203,7 @@ fn parse(certificate: &[u8]) -> anyhow::Result<x509_cert::Certificate> {
 }
 
 fn last_day(certificate: &x509_cert::TbsCertificate) -> i64 {
-    day_of(certificate.validity.not_after)
+    day_of(certificate.validity().not_after)
 }
 
 fn day_of(time: x509_cert::time::Time) -> i64 {
@@ -210,7 +211,7 @@ fn day_of(time: x509_cert::time::Time) -> i64 {
 }
 
 fn names_of(certificate: &x509_cert::TbsCertificate) -> Vec<String> {
-    let names = certificate.get::<SubjectAltName>().ok().flatten().map(|(_, names)| names.0).unwrap_or_default();
+    let names = certificate.get_extension::<SubjectAltName>().ok().flatten().map_or_default(|(_, names)| names.0);
     let text = |name| match name {
         GeneralName::DnsName(name) => Some(name.to_string()),
         GeneralName::IpAddress(address) => {
@@ -326,7 +327,7 @@ mod tests {
         assert_eq!(presented(0), first, "a clock that was never set changes nothing");
         for day in (TODAY..TODAY + 4 * PERIOD_DAYS).step_by(73) {
             let leaf = presented(day);
-            assert!(leaf == presented(day) && names_of(&parse(&leaf).unwrap().tbs_certificate) == own);
+            assert!(leaf == presented(day) && names_of(parse(&leaf).unwrap().tbs_certificate()) == own);
             assert!(is_trusted(&authority, &leaf, day) && is_trusted(&authority, &leaf, day + DAYS_AFTER_PERIOD - 1));
         }
     }

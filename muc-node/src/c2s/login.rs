@@ -224,7 +224,7 @@ impl<'a> Attempt<'a> {
 
 /// The mechanisms for a connection that is as secure as the service requires.
 fn mechanisms(shared: &Shared) -> Vec<&'static str> {
-    shared.accounts.get().map(|accounts| accounts.mechanisms(true)).unwrap_or_default()
+    shared.accounts.get().map_or_default(|accounts| accounts.mechanisms(true))
 }
 
 /// Passes one read to `negotiation`. The buffer is on the stack, so a silent connection holds none.

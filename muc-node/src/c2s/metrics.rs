@@ -66,7 +66,8 @@ impl ClientMetrics {
     /// Counts an authenticated connection until the result is dropped. Returns `None` if there are `max` already.
     pub(super) fn acquire_connection(&self, max: u32) -> Option<ConnectionPermit> {
         let others = self.connections.inc();
-        Some(ConnectionPermit(self.connections.clone())).filter(|_| others < i64::from(max))
+        let permit = ConnectionPermit(self.connections.clone());
+        (others < i64::from(max)).then_some(permit)
     }
 }
 

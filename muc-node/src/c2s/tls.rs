@@ -60,7 +60,7 @@ impl Certificate {
 fn load((chain, key, _): Identity, authority: Option<&Authority>) -> io::Result<Loaded> {
     let leaf = chain.first().cloned();
     let parsed = leaf.as_ref().and_then(|leaf| x509_cert::Certificate::from_der(leaf).ok());
-    let expiry = parsed.map(|leaf| leaf.tbs_certificate.validity.not_after.to_unix_duration()).unwrap_or_default();
+    let expiry = parsed.map_or_default(|leaf| leaf.tbs_certificate().validity().not_after.to_unix_duration());
     let mut config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
@@ -71,7 +71,7 @@ fn load((chain, key, _): Identity, authority: Option<&Authority>) -> io::Result<
             pem: authority::pem(der),
             fingerprint: authority::fingerprint(der),
             thumbprint: authority::thumbprint(der),
-            host_names: leaf.as_deref().map(authority::host_names).unwrap_or_default(),
+            host_names: leaf.as_deref().map_or_default(authority::host_names),
         })
     });
     Ok(Loaded { config: Arc::new(config), leaf, expiry, site_ca })

@@ -150,7 +150,7 @@ impl Driver {
 
     /// Reads from the link and runs its timers.
     pub(super) fn drive_link(&mut self, now: Now) -> Result<(), Fatal> {
-        let events = self.cluster.as_mut().map(Cluster::take_peer_link_events).unwrap_or_default();
+        let events = self.cluster.as_mut().map_or_default(Cluster::take_peer_link_events);
         if let Some(Link::S2s(streams)) = &mut self.link {
             streams.exchange(self.cluster.as_mut(), events, now);
         }

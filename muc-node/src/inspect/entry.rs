@@ -137,7 +137,7 @@ impl Entry {
                 self.retracted = message.retracted.is_some();
                 if let Some(moderation) = Moderation::parse(&content).filter(|_| self.nick.is_empty()) {
                     let by = moderation.by.as_ref().and_then(|by| by.resource());
-                    self.nick = by.map(|nick| nick.as_str().into()).unwrap_or_default();
+                    self.nick = by.map_or_default(|nick| nick.as_str().into());
                     (self.moderated, self.reason) = (Some(moderation.id), moderation.reason);
                 }
             }

@@ -139,7 +139,7 @@ pub fn site_progress(
     room: &BareJid,
     user: &BareJid,
 ) -> Result<BTreeMap<String, SiteErasure>, StoreError> {
-    Ok(load_room(reader, room)?.map(|rows| stored_progress(&rows, user)).unwrap_or_default())
+    Ok(load_room(reader, room)?.map_or_default(|rows| stored_progress(&rows, user)))
 }
 
 fn stored_progress(rows: &RoomRows, user: &BareJid) -> BTreeMap<String, SiteErasure> {

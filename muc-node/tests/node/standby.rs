@@ -194,7 +194,7 @@ mod system {
         let mut count = 0;
         loop {
             let message = user.expect(last, |stanza| stanza.has_child("body", ns::CLIENT)).await?;
-            let body = message.get_child("body", ns::CLIENT).map(Element::text).unwrap_or_default();
+            let body = message.get_child("body", ns::CLIENT).map_or_default(Element::text);
             count += usize::from(body.starts_with('#'));
             if body == last {
                 return Ok(count);

@@ -25,7 +25,7 @@ pub(super) fn failures(room: &FederatedRoom, peers: &[FederationPeer]) -> Vec<St
     for name in room.spec.federation.iter().flat_map(|federation| &federation.required) {
         let peering = room.status.iter().flat_map(|status| &status.peers).find(|peering| peering.peer == *name);
         let peer = peers.iter().find(|peer| peer.name_any() == *name);
-        let state = match (peering.map(|peering| peering.state).unwrap_or_default(), peer) {
+        let state = match (peering.map_or_default(|peering| peering.state), peer) {
             (PeeringStatus::Joined, _) => continue,
             (PeeringStatus::Idle, Some(peer)) if may_be_idle(peer) => continue,
             (PeeringStatus::Idle, Some(peer)) => site_state(peer).to_owned(),

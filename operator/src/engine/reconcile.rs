@@ -225,7 +225,7 @@ where
         unlisted_peers,
         programmed: outcome.programmed.clone(),
         view,
-        connectivity: item.services.first().map(|service| ctx.pods.connectivity(service)).unwrap_or_default(),
+        connectivity: item.services.first().map_or_default(|service| ctx.pods.connectivity(service)),
         pod_failure: outcome.pod_failure.clone(),
         room_counts: room_counts(ctx, item),
         replicas: replicas(ctx, item),

@@ -38,7 +38,7 @@ pub(super) async fn run(args: &Args, peer_args: &PeerArgs) -> anyhow::Result<Exi
         Err(error) => {
             let namespace = match &args.namespace {
                 Some(namespace) => namespace.clone(),
-                None => Target::new(args).await.map(|target| target.namespace).unwrap_or_default(),
+                None => Target::new(args).await.map_or_default(|target| target.namespace),
             };
             let missing = Missing { reason: format!("{error:#}"), namespace };
             peer::run(peer_args, &missing, &missing, PROGRAM).await

@@ -33,7 +33,7 @@ impl<'a> Federation<'a> {
             // Several rooms on the peer's site may be connected to this room. Report `Joined` if any of those
             // connections is `Joined`, and otherwise report the worst of their states.
             let chosen = with_peer.max_by_key(|p| (p.state == PeeringStatus::Joined, p.state, &p.reason));
-            let (state, cause) = chosen.map(|peering| (peering.state, peering.reason.as_str())).unwrap_or_default();
+            let (state, cause) = chosen.map_or_default(|peering| (peering.state, peering.reason.as_str()));
             match state {
                 // The cause could reveal a room of another tenant.
                 PeeringStatus::Rejected if peer.is_equal => PeerState { peer, state: PeeringStatus::Idle, cause: "" },

@@ -138,7 +138,7 @@ impl Actor {
     pub async fn wait_for_notice(&self, type_: &str, deadline: Duration) -> Result<String> {
         let find = |screen: &Screen| screen.notices.iter().find(|(other, _)| other == type_).cloned();
         self.wait_for(&format!("the notice {type_:?}"), deadline, |screen| find(screen).is_some()).await?;
-        Ok(find(&self.screen()).map(|(_, text)| text).unwrap_or_default())
+        Ok(find(&self.screen()).map_or_default(|(_, text)| text))
     }
 
     /// Sends the next line of the script, and waits until the room has echoed it to the sender.

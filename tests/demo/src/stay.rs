@@ -56,7 +56,7 @@ pub async fn join_instructions(world: &World, nodes: &[Node; 2]) -> Result<Strin
         let _ = writeln!(shells, "  {muc_node} log {room} --store sqlite:{}", node.store().display());
         let _ = writeln!(shells, "  http://{}/metrics", node.admin());
     }
-    let certificates = world.ca().map(|ca| ca.path().display().to_string()).unwrap_or_default();
+    let certificates = world.ca().map_or_default(|ca| ca.path().display().to_string());
     let _ = write!(
         text,
         "\nThe servers use certificates from a temporary CA. Accept them in your client, or trust this CA:\n  {certificates}\n\

@@ -158,7 +158,7 @@ impl Server {
         command
     }
 
-    /// `initdb` takes more CPU time than most tests, so its result is cached beside the test executables.
+    /// `initdb` takes more CPU time than most tests, so its result is cached beside the test executable.
     fn init_from_cache(&self) -> Result<()> {
         let installed_at = fs::metadata(self.bin.join("postgres"))?.ctime();
         let uid = rustix::process::geteuid().as_raw();
@@ -307,7 +307,7 @@ impl Server {
         command.arg("-D").arg(self.data());
         command.args(["-p", &self.port.to_string()]);
         let sockets = format!("unix_socket_directories={}", self.dir.path().display());
-        let extra_addr = self.extra_addr.map(|addr| format!(",{addr}")).unwrap_or_default();
+        let extra_addr = self.extra_addr.map_or_default(|addr| format!(",{addr}"));
         let listen = format!("listen_addresses=127.0.0.1{extra_addr}");
         let mut settings = vec![listen.as_str(), &sockets, "shared_buffers=32MB", "max_connections=400"];
         if self.durability == Durability::Memory {

@@ -244,8 +244,8 @@ pub fn program(name: &str, args: impl IntoIterator<Item: Into<OsString>>) -> Res
     Ok(Program { name, packages: "none", args, env: Vec::new(), logs: Vec::new() })
 }
 
-/// The path of the `muc-node` binary from the same build. It is next to the current executable, or one directory up if
-/// that executable is a test in Cargo's `deps` directory. `WARREN_TEST_BINARY` selects another build.
+/// The path of the `muc-node` binary from the same build. It is next to the current executable, or further up if
+/// that executable is a test in Cargo's `build/PACKAGE/HASH/out`. `WARREN_TEST_BINARY` selects another build.
 ///
 /// # Errors
 /// Fails if the binary is missing. The error includes the build command.
@@ -256,7 +256,7 @@ pub fn binary() -> Result<&'static str> {
             return Ok(file);
         }
         let here = std::env::current_exe().map_err(|error| format!("cannot locate the current executable: {error}"))?;
-        let file = here.ancestors().skip(1).take(2).map(|dir| dir.join("muc-node")).find(|file| file.is_file());
+        let file = here.ancestors().skip(1).take(5).map(|dir| dir.join("muc-node")).find(|file| file.is_file());
         let file = file.ok_or_else(|| missing_binary_message(&here))?;
         file.into_os_string().into_string().map_err(|file| format!("{} is not UTF-8", Path::new(&file).display()))
     });

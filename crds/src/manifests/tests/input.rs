@@ -182,7 +182,7 @@ fn a_misspelt_field_ends_no_access_of_other_domains() {
         let service = format!("clients: {{domain: example.org, openTo: [a.lit]}}\n{typo}");
         Site { service: &service, peer: "", room: &format!("openTo: [b.lit]\n{typo}") }.read().grants([])
     };
-    assert!(grants("titel: Tea") == grants(""));
+    assert_eq!(grants("titel: Tea"), grants(""));
 }
 
 #[test]

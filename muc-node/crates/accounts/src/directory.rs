@@ -45,7 +45,7 @@ impl Directory {
         let admins = (standing.may_log_in(now) && in_admin_group(&row.groups, config)).then_some(Group::Admins);
         let mut groups: Vec<Group> = named.chain(others.cloned()).chain(admins).filter(|_| is_active).collect();
         groups.sort_unstable();
-        let old = self.members.remove(&user).map(|old| old.groups).unwrap_or_default();
+        let old = self.members.remove(&user).map_or_default(|old| old.groups);
         self.is_published &= old == groups;
         // Both lists are sorted. Touch only the groups that differ, so that the others stay shared with the rooms.
         for group in old.iter().filter(|group| groups.binary_search(group).is_err()) {

@@ -487,7 +487,7 @@ fn address(name: &str, config: &ClientsConfig) -> Result<BareJid> {
 }
 
 fn name_of(account: &BareJid) -> String {
-    account.node().map(|name| name.as_str().to_owned()).unwrap_or_default()
+    account.node().map_or_default(|name| name.as_str().to_owned())
 }
 
 /// Normalises what a user typed as an account's name, which may also be its whole address.

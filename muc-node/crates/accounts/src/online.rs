@@ -128,7 +128,7 @@ impl Online {
         if let Some(entry) = self.entries.get_mut(&account) {
             entry.wants_bookmark_list |= nodes.contains(&LEGACY_BOOKMARKS);
         }
-        let events = self.summary(&account).map(|summary| summary.last_published(&account)).unwrap_or_default();
+        let events = self.summary(&account).map_or_default(|summary| summary.last_published(&account));
         for event in events.iter().filter(|event| nodes.contains(&event.node)) {
             host.send_to_session(event.message.to(&Jid::from(session.clone())));
         }

@@ -70,7 +70,7 @@ pub(super) fn apply(mut names: Names, deleted: &[String], rows: &[AccountRow], u
 }
 
 fn display_name(row: &AccountRow) -> String {
-    row.display_name.as_deref().map(clean_name).unwrap_or_default()
+    row.display_name.as_deref().map_or_default(clean_name)
 }
 
 fn is_guest(account: &BareJid) -> bool {

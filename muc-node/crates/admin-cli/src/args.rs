@@ -363,7 +363,7 @@ pub struct DashboardArgs {
 /// Parses an age or a point in time. A time without an offset is in UTC, like the times in a room log.
 fn parse_since(text: &str, now: Timestamp) -> Result<Timestamp, &'static str> {
     let age = || text.parse::<Span>()?.abs().to_duration(SpanRelativeTo::days_are_24_hours());
-    let utc = || Ok(text.parse::<civil::DateTime>()?.to_zoned(TimeZone::UTC)?.timestamp());
+    let utc = || Ok(text.parse::<civil::DateTime>()?.to_zoned_datetime(TimeZone::UTC)?.timestamp());
     text.parse().or_else(|_: jiff::Error| now.checked_sub(age()?)).or_else(|_| utc()).map_err(
         |_: jiff::Error| "write an age with the units s, m, h or d, such as 1h30m, or a time such as 2027-01-15T08:00Z",
     )

@@ -143,7 +143,7 @@ pub async fn delivery(args: &DeliveryArgs, service: &dyn Service, console: &mut 
     }
     let row = |site: &SiteDelivery| {
         let wait = site.wait_seconds.map(|seconds| Age::from_millis(u64::from(seconds) * 1000));
-        let file = site.file.as_ref().map(|file| format!(" (file: {file})")).unwrap_or_default();
+        let file = site.file.as_ref().map_or_default(|file| format!(" (file: {file})"));
         [site.site.clone(), format!("{}{file}", site.state), or_dash(site.link.as_ref()), or_dash(wait)]
     };
     let if_empty = format!("the message is stored here, and no other site has joined {}", shown(&args.room));

@@ -11,7 +11,7 @@ use std::hint::black_box;
 use std::time::{Duration, Instant};
 
 use jid::{BareJid, Jid};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use warren_egress::{Consumed, Egress, Settings};
 use warren_model::{Batch, Now, RoomId, Seq, UnixMs};
 use warren_xmpp::broadcast::{Broadcast, GroupChange, Member, Output, SessionId};
@@ -104,7 +104,7 @@ impl Bench {
             .el(El::ns("stanza-id", "urn:xmpp:sid:0").attr("by", by).attr("id", "abcdefghijklmnopqrstuvwxyz"))
             .finish();
         let seq = Some(Seq(self.seq));
-        (room, Broadcast { seq, only: None, except: smallvec![], variants: plain.into(), annotated: None })
+        (room, Broadcast { seq, only: None, except: SmallVec::new(), variants: plain.into(), annotated: None })
     }
 
     fn write(&mut self) -> usize {

@@ -25,7 +25,7 @@ use crate::queue::{ITEM_OVERHEAD_BYTES, Item};
 use crate::splice;
 
 /// The versions of one stanza, each with the sessions of one gateway that receive it.
-pub type Copies = SmallVec<[(Template, Vec<ConnectionId>); 1]>;
+pub type Copies = SmallVec<(Template, Vec<ConnectionId>), 1>;
 
 /// An item of the ordered output for direct users.
 #[derive(Debug)]
@@ -147,8 +147,7 @@ impl Route {
         let (mut recipients, mut bytes) = (0, 0);
         match self.queue.front() {
             Some(Item::Broadcast { room, broadcast, .. }) => {
-                for (gateway, copies) in self.groups.get(room).map(|group| split(group, broadcast)).unwrap_or_default()
-                {
+                for (gateway, copies) in self.groups.get(room).map_or_default(|group| split(group, broadcast)) {
                     for (template, sessions) in &copies {
                         recipients += sessions.len();
                         bytes += template.len() + size_of_val(sessions.as_slice());
@@ -182,8 +181,8 @@ impl Route {
 
 /// Groups the recipients of a broadcast by gateway, and then by the version of the stanza that they receive. A site has
 /// few gateways and a broadcast has few versions, so a linear search is fastest.
-fn split(group: &Group, broadcast: &Broadcast) -> SmallVec<[(GatewayId, Copies); 4]> {
-    let mut lists = SmallVec::<[(GatewayId, &Template, Vec<ConnectionId>); 4]>::new();
+fn split(group: &Group, broadcast: &Broadcast) -> SmallVec<(GatewayId, Copies), 4> {
+    let mut lists = SmallVec::<(GatewayId, &Template, Vec<ConnectionId>), 4>::new();
     for (index, recipient) in splice::recipients(group, broadcast, 0) {
         let Some(SessionAddress { gateway, connection }) = group.session_address(index) else { continue };
         let template = splice::variant(broadcast, recipient);
@@ -198,12 +197,12 @@ fn split(group: &Group, broadcast: &Broadcast) -> SmallVec<[(GatewayId, Copies);
             lists.push((gateway, template, sessions));
         }
     }
-    let mut gateways = SmallVec::<[(GatewayId, Copies); 4]>::new();
+    let mut gateways = SmallVec::<(GatewayId, Copies), 4>::new();
     for (gateway, template, sessions) in lists {
         let copy = (template.clone(), sessions);
         match gateways.iter_mut().find(|(known, _)| *known == gateway) {
             Some((_, copies)) => copies.push(copy),
-            None => gateways.push((gateway, smallvec::smallvec![copy])),
+            None => gateways.push((gateway, SmallVec::from([copy]))),
         }
     }
     gateways

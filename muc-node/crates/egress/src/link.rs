@@ -44,7 +44,7 @@ pub struct Egress {
 pub(crate) struct RoomEntry {
     pub jid: Arc<BareJid>,
     /// The room's sessions, grouped by remote domain.
-    pub paths: SmallVec<[Members; 2]>,
+    pub paths: SmallVec<Members, 2>,
 }
 
 /// A room's sessions at one remote domain, including the effect of joins and leaves that are still queued. `slot` is

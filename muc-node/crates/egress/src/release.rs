@@ -206,7 +206,7 @@ impl Egress {
 
     /// Forgets the room's recipients at all domains, because the room is about to report all of them again.
     fn resend_members(&mut self, room: RoomId, now: Duration) {
-        let paths = self.rooms.remove(&room).map(|entry| entry.paths).unwrap_or_default();
+        let paths = self.rooms.remove(&room).map_or_default(|entry| entry.paths);
         for Members { slot, .. } in paths {
             if let Some((route, cx)) = self.table.route_and_context(slot) {
                 route.room_reloaded(cx, room);
@@ -217,7 +217,7 @@ impl Egress {
     }
 
     pub(crate) fn close(&mut self, room: RoomId, now: Duration) {
-        let paths = self.rooms.remove(&room).map(|entry| entry.paths).unwrap_or_default();
+        let paths = self.rooms.remove(&room).map_or_default(|entry| entry.paths);
         // Rooms are rarely closed, so scanning all paths is cheaper than maintaining an index from rooms to paths.
         for slot in 0..self.table.routes.len() {
             let has_members = paths.iter().any(|members| members.slot == slot);

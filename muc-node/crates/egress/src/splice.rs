@@ -132,7 +132,7 @@ pub(crate) fn multicast(
     stop: usize,
 ) -> usize {
     let first = *cursor;
-    let (mut address_lists, mut count, mut copies) = (SmallVec::<[(&Template, Vec<u8>); 3]>::new(), 0, 0);
+    let (mut address_lists, mut count, mut copies) = (SmallVec::<(&Template, Vec<u8>), 3>::new(), 0, 0);
     *cursor = group.recipients().len();
     for (offset, recipient) in recipients(group, broadcast, first) {
         let written = out.len() + address_lists.iter().map(|(_, to)| to.len()).sum::<usize>();
@@ -248,14 +248,14 @@ pub(crate) fn ping(path: &Path, id: &str) -> Bytes {
 }
 
 /// Whether `domains` contains `remote`. The lists are short, so a linear search suffices.
-pub(crate) fn contains_domain(domains: &SmallVec<[Box<str>; 1]>, remote: &str) -> bool {
+pub(crate) fn contains_domain(domains: &SmallVec<Box<str>, 1>, remote: &str) -> bool {
     domains.iter().any(|domain| **domain == *remote)
 }
 
 #[cfg(test)]
 mod tests {
     use jid::Jid;
-    use smallvec::smallvec;
+    use smallvec::SmallVec;
     use warren_xmpp::broadcast::{GroupChange, Member, SessionId};
 
     use super::*;
@@ -295,7 +295,7 @@ mod tests {
     }
 
     fn plain(seq: Option<Seq>) -> Broadcast {
-        Broadcast { seq, only: None, except: smallvec![], variants: template("p").into(), annotated: None }
+        Broadcast { seq, only: None, except: SmallVec::new(), variants: template("p").into(), annotated: None }
     }
 
     #[test]
@@ -308,7 +308,7 @@ mod tests {
     fn each_member_gets_its_variant() {
         let mut broadcast = plain(Some(Seq(99)));
         broadcast.variants.full = Some(template("f"));
-        broadcast.variants.own = Some((smallvec![SessionId(3), SessionId(1)], template("o")));
+        broadcast.variants.own = Some((SmallVec::from([SessionId(3), SessionId(1)]), template("o")));
         let all = ["u1@x.lit/r o", "u2@x.lit/r p", "u3@x.lit/r o", "u4@x.lit/r p", "u5@x.lit/r p"];
         assert_eq!(written(&broadcast), all);
         broadcast.variants.own = None;
@@ -320,7 +320,7 @@ mod tests {
         assert_eq!(written(&broadcast), ["u3@x.lit/r f", "u4@x.lit/r p"]);
         broadcast.variants.audience = Audience::Own;
         assert!(written(&broadcast).is_empty());
-        broadcast.variants.own = Some((smallvec![SessionId(5)], template("o")));
+        broadcast.variants.own = Some((SmallVec::from([SessionId(5)]), template("o")));
         assert_eq!(written(&broadcast), ["u5@x.lit/r o"]);
     }
 
@@ -340,7 +340,7 @@ mod tests {
             group.apply(Seq(1), &GroupChange::Reset((0..size).map(member).collect()));
             group.apply(Seq(2), &GroupChange::Remove(SessionId(3)));
             let mut broadcast = plain(None);
-            broadcast.variants.own = Some((smallvec![SessionId(7), SessionId(5), SessionId(3)], template("o")));
+            broadcast.variants.own = Some((SmallVec::from([SessionId(7), SessionId(5), SessionId(3)]), template("o")));
             let mut offsets = |audience, first| -> Vec<usize> {
                 broadcast.variants.audience = audience;
                 assert_eq!(sparse_candidates(&group, &broadcast.variants, first).is_some(), size == 1000);
@@ -355,7 +355,7 @@ mod tests {
     #[test]
     fn multicast_writes_one_stanza_per_variant() {
         let mut broadcast = plain(Some(Seq(50)));
-        broadcast.variants.own = Some((smallvec![SessionId(3)], template("o")));
+        broadcast.variants.own = Some((SmallVec::from([SessionId(3)]), template("o")));
         assert!(can_multicast(&group(), &broadcast));
         let (mut out, mut cursor) = (Vec::new(), 0);
         assert_eq!(multicast(&group(), &broadcast, "x.lit", 7, &mut cursor, &mut out, usize::MAX), 4);

@@ -139,7 +139,7 @@ impl<S: Default> Peering<S> {
     }
 
     /// Applies an event and returns the actions that the room must perform, in order.
-    pub fn handle(&mut self, event: Event, context: &PeeringContext) -> SmallVec<[Action; 4]> {
+    pub fn handle(&mut self, event: Event, context: &PeeringContext) -> SmallVec<Action, 4> {
         let before = self.row.state;
         let mut actions = SmallVec::new();
         match event {
@@ -191,7 +191,7 @@ impl<S: Default> Peering<S> {
 
     /// Called after the room was loaded from the store. Stanzas may have been lost while the room was not loaded. If
     /// the peering was in use, this starts a resync, in which each room resends what the other has missed.
-    fn on_loaded(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn on_loaded(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         match self.row.state {
             // In `Leaving`, this room keeps waiting for the peer to confirm the leave. The timeout starts again.
             PeeringState::Idle | PeeringState::Leaving => {}
@@ -212,14 +212,14 @@ impl<S: Default> Peering<S> {
     ///
     /// If the peer is Openfire, this room also resends its occupants and subject. Openfire may have sent a join that
     /// was lost during the reload, and would otherwise wait for the response forever.
-    fn keep_plain_downlink(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn keep_plain_downlink(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         self.assume_delivered(context.sent_through);
         if self.is_openfire() {
             actions.push(Action::Resume);
         }
     }
 
-    fn on_join_needed(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn on_join_needed(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         // Join only if this room is the downstream side. If the peer has already joined this room, that peering is
         // sufficient.
         let is_idle =
@@ -231,7 +231,7 @@ impl<S: Default> Peering<S> {
     }
 
     /// The peering becomes idle when the last user of the downstream room leaves (XEP-0289 5.4, listing 10).
-    fn on_last_occupant_left(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn on_last_occupant_left(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         let now = context.now;
         match (self.row.direction, self.row.state) {
             (Direction::Uplink, PeeringState::Up) => self.set_state(PeeringState::Leaving, now),
@@ -246,7 +246,7 @@ impl<S: Default> Peering<S> {
     }
 
     /// Marks the peering as down after a lost stanza or an outage, and reconnects now or after a backoff.
-    fn on_lost(&mut self, loss: Loss, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn on_lost(&mut self, loss: Loss, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         self.health.record_loss(loss);
         let was_connecting = match self.row.state {
             PeeringState::Idle | PeeringState::Down | PeeringState::Rejected => return,
@@ -273,7 +273,7 @@ impl<S: Default> Peering<S> {
     }
 
     /// Called when the peer is reachable again. Retries immediately instead of waiting for the backoff.
-    fn on_reachable(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn on_reachable(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         if self.reconnect.retry_at.is_some() && self.row.state != PeeringState::Rejected {
             self.reconnect.forget_attempts();
             if self.is_link_blocked(context.now.mono) && self.pause != Pause::Cancelled {
@@ -285,7 +285,7 @@ impl<S: Default> Peering<S> {
         }
     }
 
-    fn on_rejoin_requested(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn on_rejoin_requested(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         // If two rooms have each accepted the other's join, both consider themselves upstream. The room that joins
         // again must become the downstream side, because an upstream side ignores the response to a join.
         self.row.direction = Direction::Uplink;
@@ -307,7 +307,7 @@ impl<S: Default> Peering<S> {
         self.join(context, actions);
     }
 
-    fn on_left(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn on_left(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         // Only the upstream room closes a peering with `<left/>`.
         if self.row.state == PeeringState::Idle || self.row.direction == Direction::Downlink {
             return;
@@ -333,7 +333,7 @@ impl<S: Default> Peering<S> {
         }
     }
 
-    fn on_tick(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn on_tick(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         let (now, timers) = (context.now.mono, context.timers);
         let ack_overdue = self.ack_deadline(timers).is_some_and(|at| at <= now);
         let stuck = self.progress_deadline(timers).is_some_and(|at| at <= now);
@@ -367,7 +367,7 @@ impl<S: Default> Peering<S> {
         }
     }
 
-    fn retry(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn retry(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         self.reconnect.retry_at = None;
         match self.row.state {
             PeeringState::Joining | PeeringState::Down | PeeringState::Rejected => self.resync(context, actions),
@@ -376,7 +376,7 @@ impl<S: Default> Peering<S> {
         }
     }
 
-    fn resync(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn resync(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         if !context.allowed {
             // The configuration no longer allows this peering, and the room has not been notified of the change.
             actions.push(Action::Close);
@@ -400,7 +400,7 @@ impl<S: Default> Peering<S> {
         }
     }
 
-    fn join(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    fn join(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         if !context.needed {
             self.become_idle(actions, context.now);
         } else if context.next_transfer_at > context.now.mono {
@@ -416,7 +416,7 @@ impl<S: Default> Peering<S> {
     }
 
     /// Makes the peering idle: removes the peer's occupants and cancels all pending work.
-    fn become_idle(&mut self, actions: &mut SmallVec<[Action; 4]>, now: Now) {
+    fn become_idle(&mut self, actions: &mut SmallVec<Action, 4>, now: Now) {
         actions.push(Action::StopCatchUp);
         self.clear_in_flight();
         self.send.deferred = None;

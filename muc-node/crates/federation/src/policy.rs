@@ -97,7 +97,7 @@ impl<'a> Policy<'a> {
         if is_conversation(self.room) {
             return FlavourHint::Warren;
         }
-        self.site.peers.get(peer.domain().as_str()).map(|config| config.flavour).unwrap_or_default()
+        self.site.peers.get(peer.domain().as_str()).map_or_default(|config| config.flavour)
     }
 
     /// Whether the peer is configured as Warren.
@@ -233,7 +233,7 @@ impl<'a> Policy<'a> {
     }
 
     pub fn peer_timers(self, peer: &BareJid) -> PeerTimers {
-        self.site.peers.get(peer.domain().as_str()).map(|config| config.timers).unwrap_or_default()
+        self.site.peers.get(peer.domain().as_str()).map_or_default(|config| config.timers)
     }
 
     /// Whether the peer is configured with `sharesArchive`, which permits transferring a room's whole archive between

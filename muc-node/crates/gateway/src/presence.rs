@@ -112,7 +112,7 @@ impl PresenceState {
     /// newly subscribes the session.
     pub fn handle_response(&mut self, response: &Stanza) -> Option<Vec<&'static str>> {
         self.pending_query.take_if(|id| response.head.id.as_ref() == Some(id))?;
-        let features = response.content.find("query", ns::DISCO_INFO).map(|query| query.children()).unwrap_or_default();
+        let features = response.content.find("query", ns::DISCO_INFO).map_or_default(|query| query.children());
         let vars: Vec<_> = features.iter().filter_map(|feature| feature.attr("var")).collect();
         let is_wanted = |node: &&str| vars.iter().any(|var| var.strip_suffix("+notify") == Some(*node));
         let previous = std::mem::replace(&mut self.subscriptions, EVENT_NODES.into_iter().filter(is_wanted).collect());

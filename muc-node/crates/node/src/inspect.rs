@@ -97,7 +97,7 @@ impl Node {
 
     /// Phones from equal sites, which the caller must merge into the store and then pass as [`Input::StoredPhones`].
     pub fn phones_to_store(&self) -> Phones {
-        self.phones.as_ref().map(phones::Exchange::unstored).unwrap_or_default()
+        self.phones.as_ref().map_or_default(phones::Exchange::unstored)
     }
 
     /// Whether the stored phones have caught up with some equal site since they were read.

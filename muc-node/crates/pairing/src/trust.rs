@@ -192,7 +192,7 @@ pub enum Standing {
 impl Trust {
     /// The pin of the current key. Empty if the site has none yet.
     pub fn pin(&self) -> String {
-        self.keys.first().map(pin).unwrap_or_default()
+        self.keys.first().map_or_default(pin)
     }
 
     /// Makes `seed` the current key.

@@ -101,7 +101,7 @@ pub(crate) fn check_uploads(
     if site.files.is_none() || !may_have_links(content) {
         return Ok(());
     }
-    let kept = kind.map(|kind| uploads(site, author, content, kind)).unwrap_or_default();
+    let kept = kind.map_or_default(|kind| uploads(site, author, content, kind));
     let is_posted = |id: &FileId| {
         let mut recent = view.log.history().iter();
         recent.any(|logged| matches!(&logged.payload, Payload::Message(message) if message.files.contains(id)))

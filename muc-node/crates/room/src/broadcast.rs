@@ -18,7 +18,7 @@ pub(crate) fn on_paths(
     info: &RoomInfo,
     occupants: &Occupants,
     outbox: &mut Outbox,
-    (only, except): (Option<Box<str>>, SmallVec<[Box<str>; 1]>),
+    (only, except): (Option<Box<str>>, SmallVec<Box<str>, 1>),
     seq: Option<Seq>,
     variants: Variants,
 ) {

@@ -259,7 +259,7 @@ impl Erasure {
     /// may have only a nickname.
     fn is_moderator_in(&self, xml: &[u8], name: &str) -> bool {
         let content = Content::parse(xml).unwrap_or_default();
-        let details = content.find(name, ns::RETRACT).map(|element| element.children()).unwrap_or_default();
+        let details = content.find(name, ns::RETRACT).map_or_default(|element| element.children());
         let Some(moderated) = details.find("moderated", ns::MODERATE) else { return false };
         let children = moderated.children();
         if let Some(id) = children.find("occupant-id", ns::OCCUPANT_ID).and_then(|element| element.attr("id")) {

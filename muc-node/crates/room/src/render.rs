@@ -58,7 +58,7 @@ pub(crate) struct Presence<'a> {
     pub content: &'a [u8],
     pub occupant_id: &'a str,
     pub item: Item<'a>,
-    pub statuses: SmallVec<[u16; 4]>,
+    pub statuses: SmallVec<u16, 4>,
     /// A serialised element to add to the `<x/>` of the `muc#user` namespace.
     pub extra_child: Option<&'a [u8]>,
 }
@@ -146,12 +146,12 @@ impl RoomView<'_> {
     /// Renders a presence for the occupant's own sessions, with status 110 and the `extra` status codes.
     fn render_self_presence(self, p: &Presence<'_>, extra: &[u16], reflection: Reflection<'_>) -> Template {
         let codes = [110].iter().chain(extra).copied().chain(reflection.nick_modified.then_some(210));
-        self.render_presence(p, true, &codes.collect::<SmallVec<[u16; 5]>>(), reflection.id)
+        self.render_presence(p, true, &codes.collect::<SmallVec<u16, 5>>(), reflection.id)
     }
 
     /// Renders a presence for each kind of recipient: with the real JID, without it, and as a self-presence for the
     /// sessions in `own`.
-    pub(crate) fn presence_variants(self, p: &Presence<'_>, own: SmallVec<[SessionId; 2]>) -> Variants {
+    pub(crate) fn presence_variants(self, p: &Presence<'_>, own: SmallVec<SessionId, 2>) -> Variants {
         self.reflected_variants(p, own, Reflection::default())
     }
 
@@ -160,7 +160,7 @@ impl RoomView<'_> {
     pub(crate) fn reflected_variants(
         self,
         p: &Presence<'_>,
-        own: SmallVec<[SessionId; 2]>,
+        own: SmallVec<SessionId, 2>,
         reflection: Reflection<'_>,
     ) -> Variants {
         let full = self.render_presence(p, true, &[], None);
@@ -266,7 +266,7 @@ impl RoomView<'_> {
                 chunks.push_with(&self.render_presence(&self.current_presence(other), full, &[], None), before);
             }
         }
-        let mut own_statuses: SmallVec<[u16; 4]> = SmallVec::new();
+        let mut own_statuses: SmallVec<u16, 4> = SmallVec::new();
         if self.info.config().anonymity == Anonymity::NonAnonymous {
             own_statuses.push(100);
         }
@@ -286,7 +286,7 @@ impl RoomView<'_> {
         own_presence.extra_child = version.as_deref();
         let history = self.render_history(mode.since(), join_seq, limits);
         chunks.push_with(
-            &self.render_self_presence(&own_presence, &own_statuses, request.map(Reflection::of).unwrap_or_default()),
+            &self.render_self_presence(&own_presence, &own_statuses, request.map_or_default(Reflection::of)),
             if history.is_empty() { after } else { before },
         );
         if matches!(mode, JoinMode::Resume(missed) if missed.messages > history.len()) {
@@ -339,7 +339,7 @@ impl RoomView<'_> {
 
     /// Renders the stanzas that were broadcast when this room log row was appended, so that they can be sent again. The
     /// result is empty for rows that occupants do not see.
-    pub(crate) fn row_variants(self, logged: &DecodedRow) -> SmallVec<[Variants; 2]> {
+    pub(crate) fn row_variants(self, logged: &DecodedRow) -> SmallVec<Variants, 2> {
         let row = &logged.row;
         let occupant_id = self.occupants.id_of_author(logged, self.info);
         let one = |text| SmallVec::from_iter([Variants::from(text)]);
@@ -371,7 +371,7 @@ impl RoomView<'_> {
                 SmallVec::from_iter([self.presence_variants(&gone, own.clone()), self.presence_variants(&here, own)])
             }
             (Payload::Role(change), Some(jid)) => {
-                let presence = self.occupants.get(&row.nick).map(|o| o.presence.clone()).unwrap_or_default();
+                let presence = self.occupants.get(&row.nick).map_or_default(|o| o.presence.clone());
                 let p = Presence {
                     nick: &row.nick,
                     hidden: change.hidden,
@@ -416,12 +416,11 @@ impl RoomView<'_> {
     }
 }
 
-fn own_sessions(occupants: &Occupants, nick: &str, jid: &Jid) -> SmallVec<[SessionId; 2]> {
+fn own_sessions(occupants: &Occupants, nick: &str, jid: &Jid) -> SmallVec<SessionId, 2> {
     occupants
         .get(nick)
         .filter(|occupant| occupant.is_local() && occupant.sessions.iter().any(|s| &s.jid == jid))
-        .map(Occupant::session_ids)
-        .unwrap_or_default()
+        .map_or_default(Occupant::session_ids)
 }
 
 /// Renders the notice of a configuration change (XEP-0045 10.2.1).
@@ -435,7 +434,7 @@ pub(crate) fn render_config_notice(info: &RoomInfo, codes: &[u16]) -> Template {
 
 /// The serialised `<status/>` element of an unavailable presence. Empty if there is no status text.
 pub(crate) fn status_bytes(status: Option<&str>) -> Bytes {
-    status.map(|text| Content::empty().with(El::new("status").text(text)).bytes().clone()).unwrap_or_default()
+    status.map_or_default(|text| Content::empty().with(El::new("status").text(text)).bytes().clone())
 }
 
 pub(crate) fn contains(bytes: &[u8], needle: &[u8]) -> bool {
@@ -494,7 +493,7 @@ pub(crate) fn nick_presences<'a>(
         hidden: change.hidden,
         occupant_id,
         item: Item { nick: Some(&change.new), ..item },
-        statuses: SmallVec::from_slice(&[303]),
+        statuses: SmallVec::from([303]),
         ..Presence::default()
     };
     let here = Presence {

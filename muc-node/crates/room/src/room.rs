@@ -110,7 +110,7 @@ impl Room {
         if let Some(record) = rows.records.iter().find(|record| *record.key == *warren_model::RecordRow::WEBHOOKS) {
             *info.created_webhooks_mut() = crate::store_tools::stored_webhooks(&record.body);
         }
-        let last_at = rows.history.last().map(|row| row.at).unwrap_or_default();
+        let last_at = rows.history.last().map_or_default(|row| row.at);
         let mut federation = FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now);
         federation.record_rows(&rows.history, head);
         let messages: Vec<_> = rows.history.into_iter().filter_map(DecodedRow::decode).collect();

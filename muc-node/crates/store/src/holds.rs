@@ -60,7 +60,7 @@ impl Holds {
             reader.load_room(&room.jid, LoadLimits { messages: 0, bytes: 0, keys: 0 })?
         };
         let through = rows.as_ref().and_then(suspended_at);
-        let records = rows.map(|rows| rows.records).unwrap_or_default();
+        let records = rows.map_or_default(|rows| rows.records);
         let before_early = if peerings.len() > 1 { position_before_early_copies(&records) } else { None };
         for peering in peerings.iter().filter(|peering| is_owed_messages(peering)) {
             let Some(limits) = lookup(peering.peer.domain().as_str()) else { continue };

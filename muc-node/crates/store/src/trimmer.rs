@@ -205,7 +205,7 @@ struct OwnedRoom {
 impl<W: Fn(Duration) -> Result<(), Stopped>> Worker<W> {
     /// Trims each room once.
     fn run_pass(&mut self) -> Result<(), Stopped> {
-        let has_changes = self.due_listings.fetch_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1));
+        let has_changes = self.due_listings.try_update(Ordering::Relaxed, Ordering::Relaxed, |n| n.checked_sub(1));
         self.passes_until_listing = self.passes_until_listing.saturating_sub(1);
         if has_changes.is_ok() || self.passes_until_listing == 0 {
             self.list_rooms()?;
@@ -272,7 +272,7 @@ impl<W: Fn(Duration) -> Result<(), Stopped>> Worker<W> {
     fn remember(&mut self, summary: RoomSummary) -> Option<(Shard, Retention)> {
         let known = self.rooms.remove(&summary.id);
         let (shard, epoch, retention) = (self.lookup)(&summary)?;
-        let stats = known.filter(|known| known.epoch == epoch).map(|known| known.stats).unwrap_or_default();
+        let stats = known.filter(|known| known.epoch == epoch).map_or_default(|known| known.stats);
         self.rooms.insert(summary.id, OwnedRoom { summary, epoch, stats });
         Some((shard, retention))
     }
@@ -515,7 +515,7 @@ impl LogStats {
             let follows_alert =
                 oldest_alert.is_some_and(|oldest| row.seq >= oldest) && self.bytes <= MAX_BYTES_FOR_ALERTS;
             let is_needed = awaiting_delivery || follows_alert || holds.is_some_and(|holds| holds.contains(row));
-            let older = holds.map(|holds| holds.older_after(row)).unwrap_or_default();
+            let older = holds.map_or_default(|holds| holds.older_after(row));
             let newer = Self {
                 messages: self.messages.saturating_sub(older.messages),
                 bytes: self.bytes.saturating_sub(older.bytes),

@@ -189,7 +189,7 @@ impl Incoming {
                 }
                 Ok(Some(Decoded::Stanza(mut stanza))) => match self.check_addresses(&stanza.head) {
                     Ok(()) => {
-                        stanza.ack = self.acks.as_mut().map(InboundAcks::track).unwrap_or_default();
+                        stanza.ack = self.acks.as_mut().map_or_default(InboundAcks::track);
                         return Some(Event::Stanza(stanza));
                     }
                     Err(fault) => self.fail(fault),

@@ -152,8 +152,8 @@ fn prepare(
 /// fold them.
 fn fold(c: char) -> impl Iterator<Item = char> {
     let has_none = matches!(c, 'ı' | 'Ӏ' | 'Ⴀ'..='Ⴥ' | 'Ꭰ'..='Ᏼ' | 'Ⅎ' | 'Ↄ');
-    let folded = Some(c).filter(|_| !has_none).into_iter().flat_map(char::to_uppercase).flat_map(char::to_lowercase);
-    folded.chain(Some(c).filter(|_| has_none))
+    let folded = (!has_none).then_some(c).into_iter().flat_map(char::to_uppercase).flat_map(char::to_lowercase);
+    folded.chain(has_none.then_some(c))
 }
 
 /// The invisible characters that preparation removes (RFC 3454 table B.1).

@@ -4,7 +4,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 
 use axum::http::{HeaderMap, HeaderName};
-use http_range_header::{RangeUnsatisfiableError, parse_range_header};
+use http_range_header::{RangeInvalid, RangeUnsatisfiableError, parse_range_header};
 use mime::Mime;
 
 const MAX_MEDIA_TYPE_BYTES: usize = 127;
@@ -24,10 +24,11 @@ pub fn media_type(header: &str) -> Option<String> {
 /// The part of `size` bytes that a `Range` header selects, which is empty if the range is unsatisfiable. Returns `None`
 /// for anything but one range within the file, because a server may ignore the header (RFC 9110 section 14.2).
 pub fn byte_range(header: &str, size: u64) -> Option<Range<u64>> {
-    let parsed = parse_range_header(header).ok().filter(|parsed| parsed.ranges.len() == 1)?;
-    match parsed.validate(size).as_deref() {
+    match parse_range_header(header).and_then(|parsed| parsed.validate(size)).as_deref() {
         Ok([range]) => Some(*range.start()..size.min(range.end() + 1)),
-        Err(RangeUnsatisfiableError::RangeReversed) => Some(0..0),
+        Err(RangeUnsatisfiableError::Unsatisfiable | RangeUnsatisfiableError::Invalid(RangeInvalid::Reversed)) => {
+            Some(0..0)
+        }
         _ => None,
     }
 }
@@ -104,5 +105,21 @@ mod tests {
         assert_eq!(client("203.0.113.9, 192.0.2.1:4711, 10.0.0.2", "10.0.0.1"), "192.0.2.1");
         assert_eq!(client("203.0.113.9, unknown", "10.0.0.1"), "10.0.0.1");
         assert_eq!(client("", "10.0.0.1"), "10.0.0.1");
+    }
+
+    #[test]
+    fn range_selects_a_part_is_unsatisfiable_or_is_ignored() {
+        let cases = [
+            ("bytes=2-4", Some(2..5)),
+            ("bytes=7-99", Some(7..10)),
+            ("bytes=-3", Some(7..10)),
+            ("bytes=10-", Some(0..0)),
+            ("bytes=4-2", Some(0..0)),
+            ("bytes=0-1,5-6", None),
+            ("lines=1-2", None),
+        ];
+        for (header, expected) in cases {
+            assert_eq!(byte_range(header, 10), expected, "{header}");
+        }
     }
 }

@@ -69,7 +69,7 @@ impl PublicUrl {
     /// browsers do not do.
     fn cookie_name(&self, name: &str) -> String {
         let prefix = if self.is_https() { "__Host-" } else { "" };
-        let port = self.0.port().map(|port| format!("-{port}")).unwrap_or_default();
+        let port = self.0.port().map_or_default(|port| format!("-{port}"));
         format!("{prefix}warren-{name}{port}")
     }
 }

@@ -232,7 +232,7 @@ fn parse_time(name: &str, text: Option<&str>) -> Result<Option<Timestamp>, Refus
     let midnight = || {
         // `Date::from_str` would also accept a time without an offset, and drop that time.
         let date = Date::strptime("%Y-%m-%d", text).ok()?;
-        Some(date.to_zoned(TimeZone::UTC).ok()?.timestamp())
+        Some(date.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp())
     };
     let time = text.parse().ok().or_else(with_offset).or_else(midnight);
     time.map(Some).ok_or_else(|| invalid(format!("{name} is not a time: write 2027-01-15T08:00:00Z, or 2027-01-15")))
@@ -251,7 +251,7 @@ async fn timeline(team: Team, period: Result<Query<Period>, QueryRejection>) -> 
         return Err(incomplete());
     };
     let next = timeline.next.map(|cursor| {
-        let to = to.map(|to| format!("&to={to}")).unwrap_or_default();
+        let to = to.map_or_default(|to| format!("&to={to}"));
         let format = if matches!(format, Format::Markdown) { "&format=markdown" } else { "" };
         let path = format!("/api/rooms/{}/timeline?from={from}{to}{format}&cursor={cursor}", room_segment(&team.room));
         team.site.public_url().map_or_else(|_| path.clone(), |url| url.join(&path))

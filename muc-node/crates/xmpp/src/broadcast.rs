@@ -172,7 +172,7 @@ pub struct Broadcast {
     pub only: Option<Box<str>>,
     /// The domains to skip. The room is still resending earlier log entries to them, and will send them this entry
     /// afterwards.
-    pub except: SmallVec<[Box<str>; 1]>,
+    pub except: SmallVec<Box<str>, 1>,
     /// The serialised stanzas.
     pub variants: Variants,
     /// The stanzas for sessions that use fast reconnect (XEP-0311). These also carry the entry's position in the room
@@ -189,7 +189,7 @@ pub struct Variants {
     pub full: Option<Template>,
     /// For a presence: the sessions of the occupant whom it describes, and the version that they receive. That version
     /// has status code 110 (self-presence).
-    pub own: Option<(SmallVec<[SessionId; 2]>, Template)>,
+    pub own: Option<(SmallVec<SessionId, 2>, Template)>,
     /// The sessions that receive the broadcast.
     pub audience: Audience,
 }

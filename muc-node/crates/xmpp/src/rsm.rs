@@ -106,7 +106,7 @@ mod tests {
         };
         let set = children.find("set", ns::RSM).map(|set| set.children());
         let result_set = set.iter().flat_map(Content::iter).map(|child| {
-            let index = child.attr("index").map(|index| format!("{index}:")).unwrap_or_default();
+            let index = child.attr("index").map_or_default(|index| format!("{index}:"));
             format!("{index}{}", child.text())
         });
         (items, result_set.collect::<Vec<_>>().join(" "))

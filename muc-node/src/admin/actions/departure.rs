@@ -124,7 +124,7 @@ async fn inspect<T: Default + Send + 'static>(
 ) -> Result<T, Error> {
     let room = room.clone();
     let user = user.clone();
-    context.read(move |store| Ok(load_room(store, &room)?.map(|rows| question(&rows, &user)).unwrap_or_default())).await
+    context.read(move |store| Ok(load_room(store, &room)?.map_or_default(|rows| question(&rows, &user)))).await
 }
 
 /// Returns the number of changed rooms.

@@ -73,13 +73,13 @@ impl Leaf {
         let certified = CertifiedKey::from_der(chain, key, &aws_lc_rs::default_provider()).map_err(io::Error::other)?;
         let der = certified.end_entity_cert().map_err(io::Error::other)?.clone().into_owned();
         let parsed = x509_cert::Certificate::from_der(&der).map_err(|e| io::Error::other(e.to_string()))?;
-        let names = parsed.tbs_certificate.get::<SubjectAltName>().ok().flatten();
+        let names = parsed.tbs_certificate().get_extension::<SubjectAltName>().ok().flatten();
         let dns_names =
             names.into_iter().flat_map(|(_critical, SubjectAltName(names))| names).filter_map(|name| match name {
                 GeneralName::DnsName(name) => Some(name.to_string()),
                 _ => None,
             });
-        let validity = parsed.tbs_certificate.validity;
+        let validity = parsed.tbs_certificate().validity();
         let [not_before, not_after] =
             [validity.not_before, validity.not_after].map(|time| UnixMs(millis(time.to_unix_duration())));
         Ok(Self { dns_names: dns_names.collect(), der, not_before, not_after })
@@ -122,7 +122,7 @@ impl CertificateState {
         const RENEW: &str = "Renew the certificate, and check why its automatic renewal has failed. The node reloads \
                              the files without a restart.";
         let (Some(leaf), purpose) = (&self.leaf, self.purpose.name()) else { return };
-        let date = |time| timestamp(time).map(|time| time.to_string()).unwrap_or_default();
+        let date = |time| timestamp(time).map_or_default(|time| time.to_string());
         if now < leaf.not_before {
             let message = format!("the {purpose} certificate is not valid before {}", date(leaf.not_before));
             let remedy = "Check the clocks of this machine and of the certificate's issuer.";

@@ -77,7 +77,7 @@ impl Sample {
         let files = service.and_then(|service| service.files.as_ref());
         let domains = Domains::sample(node, link, now.mono);
         Self {
-            domain: service.map(|service| service.domain.to_string()).unwrap_or_default(),
+            domain: service.map_or_default(|service| service.domain.to_string()),
             uses_s2s: service.is_some_and(|service| matches!(service.transport, Transport::S2s(_))),
             clients: service.and_then(|service| service.clients.as_ref()).map(|clients| Clients {
                 domain: clients.domain.to_string(),
@@ -88,7 +88,7 @@ impl Sample {
             backup_max_age: service.and_then(|service| service.backup_max_age),
             component_server,
             link_error: node.link_error().to_owned(),
-            mesh: cluster.map(Cluster::other_nodes).unwrap_or_default(),
+            mesh: cluster.map_or_default(Cluster::other_nodes),
             shards: node.shards().count(),
             rooms: node.rooms().count(),
             sessions: node.rooms().map(warren_room::Room::session_count).sum(),

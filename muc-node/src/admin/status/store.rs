@@ -159,7 +159,7 @@ impl StoreHealth {
 
     /// The finding for a store that the node has not opened yet.
     pub(super) fn not_open(&self) -> Finding {
-        let cause = lock(&self.0).outage.as_ref().map(|outage| format!(": {}", outage.error)).unwrap_or_default();
+        let cause = lock(&self.0).outage.as_ref().map_or_default(|outage| format!(": {}", outage.error));
         let remedy = "Check the database. After an upgrade, wait until the log shows that the store is migrated.";
         Finding::error(Reason::StoreUnavailable, "store", format!("the store is not open yet{cause}"), remedy)
     }

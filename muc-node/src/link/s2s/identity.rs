@@ -58,7 +58,8 @@ fn has_dns_name(certificate: &ParsedCertificate<'_>, domain: &str) -> bool {
 }
 
 fn has_xmpp_name(certificate: &[u8], domain: &str) -> bool {
-    let names = Certificate::from_der(certificate).and_then(|leaf| leaf.tbs_certificate.get::<SubjectAltName>());
+    let names =
+        Certificate::from_der(certificate).and_then(|leaf| leaf.tbs_certificate().get_extension::<SubjectAltName>());
     let Ok(Some((_critical, SubjectAltName(names)))) = names else { return false };
     let ascii = to_ascii(domain);
     names.iter().any(|name| {
@@ -73,7 +74,10 @@ fn has_xmpp_name(certificate: &[u8], domain: &str) -> bool {
 }
 
 fn is_unconstrained(authority: &[u8]) -> bool {
-    matches!(Certificate::from_der(authority).and_then(|it| it.tbs_certificate.get::<NameConstraints>()), Ok(None))
+    matches!(
+        Certificate::from_der(authority).and_then(|it| it.tbs_certificate().get_extension::<NameConstraints>()),
+        Ok(None)
+    )
 }
 
 #[cfg(test)]

@@ -73,7 +73,7 @@ impl Peers {
 
     /// The stream settings for a domain, or the defaults if it is not a peer.
     pub fn get(&self, domain: &str) -> PeerStreams {
-        self.site.borrow().peers.get(domain).map(|peer| peer.streams.clone()).unwrap_or_default()
+        self.site.borrow().peers.get(domain).map_or_default(|peer| peer.streams.clone())
     }
 
     /// Must be called before a peer disappears from the view.

@@ -7,6 +7,7 @@ use warren_admin::{Encoding, LinkBearer, LinkUsage, PeerLink};
 use warren_pairing::{Refusal, Standing};
 
 use super::pairing::stored::Stored;
+use super::traffic::Estimate;
 use super::{Open, State, Streams};
 
 impl Streams {
@@ -20,8 +21,7 @@ impl Streams {
     pub fn peer_link(&self, domain: &str) -> Option<PeerLink> {
         let State::Open(open) = &self.state else { return None };
         let (traffic, is_xml) = (open.traffic.get(domain)?, open.outgoing.is_online(domain));
-        let estimate =
-            Some(traffic.estimate()).filter(|_| is_xml || open.links.relay.holds(domain)).unwrap_or_default();
+        let estimate = if is_xml || open.links.relay.holds(domain) { traffic.estimate() } else { Estimate::default() };
         let report = open.links.relay.last_report(domain);
         Some(PeerLink {
             bearer: report.and_then(|report| report.bearer).map(|bearer| LinkBearer {

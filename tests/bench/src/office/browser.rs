@@ -213,7 +213,7 @@ impl<'a> Browser<'a> {
             && let Some(newest) = self.ledger.as_ref().map(|ledger| ledger.newest.clone())
         {
             for room in self.rooms.clone() {
-                let after = newest.get(&room).map(|id| format!("<after>{id}</after>")).unwrap_or_default();
+                let after = newest.get(&room).map_or_default(|id| format!("<after>{id}</after>"));
                 let page = format!("<set xmlns='{}'><max>50</max>{after}</set>", ns::RSM);
                 self.request("set", &room, &format!("<query xmlns='{}' queryid='{MISSED}'>{page}</query>", ns::MAM))
                     .await?;

@@ -57,7 +57,8 @@ impl Chat {
         };
         let ships: Vec<_> = fleet.ships().collect();
         // Ships of both profiles own rooms.
-        let pairs = ships.chunks_exact(2).enumerate().map(|(index, pair)| (pair[index % 2], pair[1 - index % 2]));
+        let pairs =
+            ships.as_chunks::<2>().0.iter().enumerate().map(|(index, pair)| (pair[index % 2], pair[1 - index % 2]));
         let private = try_join_all(pairs.map(|(owner, guest)| start_private_rooms(fleet, owner, guest))).await?;
         chat.rooms.extend(private.into_iter().flatten());
         for site in fleet.ships().chain([HUB]) {

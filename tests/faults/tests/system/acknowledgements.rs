@@ -38,7 +38,7 @@ fn room_of(user: usize) -> &'static str {
 /// node has to close it.
 async fn write_forever(user: usize, nodes: Vec<Connector>, ledger: Arc<Mutex<Ledger>>, writing: watch::Receiver<bool>) {
     let mut written = 0;
-    for attempt in user / ROOMS.len().. {
+    for attempt in user / ROOMS.len()..usize::MAX {
         let Ok(Ok(client)) = timeout(Duration::from_secs(5), enter(user, &nodes[attempt % nodes.len()])).await else {
             sleep(Duration::from_millis(100)).await;
             continue;

@@ -97,7 +97,7 @@ fn message_to_a_stopping_node_is_reflected_or_bounced() {
         // During a graceful shutdown, the node handles every stanza that it has read.
         let mut sent = Vec::new();
         let send_forever = async {
-            for n in 0.. {
+            for n in 0..u32::MAX {
                 sent.push(format!("m{n}"));
                 alice.send_groupchat(format!("m{n}"));
                 sleep(MESSAGE_INTERVAL / 4).await;

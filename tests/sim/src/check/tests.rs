@@ -83,11 +83,10 @@ fn valid_history() -> History {
         entry(4, "d", EntryKind::Message(1), ALICE, true),
     ];
     history.receipts = vec![receipt(0, 0, "c"), receipt(0, 1, "d"), receipt(1, 0, "c"), receipt(1, 1, "d")];
-    for site in 0..2 {
+    for (site, state) in history.sites.iter_mut().enumerate().take(2) {
         let occupant =
             |jid: &str, nick: &str, local| Occupant { jid: jid.into(), nick: nick.into(), local, moderator: local };
-        history.sites[site].roster =
-            BTreeSet::from([occupant(ALICE, "alice", site == 0), occupant(HAMLET, "hamlet", site == 1)]);
+        state.roster = BTreeSet::from([occupant(ALICE, "alice", site == 0), occupant(HAMLET, "hamlet", site == 1)]);
     }
     history
 }

@@ -77,6 +77,6 @@ fn control_kind(stanza: &Stanza) -> Option<String> {
     if !is_room(&stanza.head.from) || !is_room(&stanza.head.to) {
         return None;
     }
-    let children = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()).unwrap_or_default();
+    let children = stanza.content.find("fmuc", ns::FMUC).map_or_default(|fmuc| fmuc.children());
     Some(children.iter().next().map_or("error", |child| child.name).to_owned())
 }

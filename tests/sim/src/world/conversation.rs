@@ -97,8 +97,7 @@ impl World {
     /// Starts the erasure unless the other sites have been asked. Returns true once all have confirmed it.
     fn advance_erasure(&mut self, talk: Conversation, route: &[usize]) -> bool {
         let [origin, target] = talk.ends;
-        let states =
-            self.talk_rows(talk, origin).map(|rows| stored_site_states(&rows, &user(origin))).unwrap_or_default();
+        let states = self.talk_rows(talk, origin).map_or_default(|rows| stored_site_states(&rows, &user(origin)));
         if states.is_empty() {
             self.command_room(origin, talk.room(origin), RoomCommand::Erase(Box::new(EraseStep::first(user(origin)))));
         }

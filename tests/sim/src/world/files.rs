@@ -99,7 +99,7 @@ impl World {
         {
             return false;
         }
-        let children = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()).unwrap_or_default();
+        let children = stanza.content.find("fmuc", ns::FMUC).map_or_default(|fmuc| fmuc.children());
         children.iter().any(|child| child.ns == ns::WARREN_FILES) && self.files.rng.percent(15)
     }
 

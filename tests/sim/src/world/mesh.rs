@@ -141,7 +141,7 @@ impl World {
 
     /// Sends a message about the compact link to one other node, or to all.
     pub(super) fn send_relay_message(&mut self, pid: Pid, to: Option<Incarnation>, message: &Message) {
-        let sessions = self.member(pid).map(|member| member.sessions.clone()).unwrap_or_default();
+        let sessions = self.member(pid).map_or_default(|member| member.sessions.clone());
         for node in sessions.into_iter().filter(|node| to.is_none_or(|to| to == *node)) {
             self.send_item(pid, node, Item::Relay(message.clone()));
         }

@@ -244,7 +244,7 @@ impl World {
 
     /// The cuts of the compact link so far.
     pub fn cuts(&self) -> CutCounts {
-        self.compact.as_ref().map(CompactLink::cuts).unwrap_or_default()
+        self.compact.as_ref().map_or_default(CompactLink::cuts)
     }
 
     fn set_up(&mut self) {

@@ -117,7 +117,7 @@ impl World {
 
     fn listed_as(&self, room: usize, site: usize, user: &BareJid) -> Affiliation {
         let mut rows = self.shared_rows(room, site).into_iter().flat_map(|rows| rows.affiliations);
-        rows.find(|row| row.jid == *user).map(|row| row.value).unwrap_or_default()
+        rows.find(|row| row.jid == *user).map_or_default(|row| row.value)
     }
 
     fn remote_bans(&self, room: usize, site: usize) -> BTreeSet<BareJid> {

@@ -33,7 +33,7 @@ impl World {
             match process.node.lists_to_store() {
                 None if self.injection == Some(FaultInjection::OutdatedListsRelayed) => {
                     let earlier = state.stored_lists.get(state.stored_lists.len() / 2);
-                    let mut lists = earlier.map(|(_, lists)| lists.clone()).unwrap_or_default();
+                    let mut lists = earlier.map_or_default(|(_, lists)| lists.clone());
                     for list in lists.values_mut().flat_map(Lists::values_mut) {
                         list.header.version = u32::MAX;
                     }

@@ -340,8 +340,8 @@ impl World {
     pub(super) fn heal_routes(&mut self) {
         let now = self.now;
         let old = std::mem::take(&mut self.routes);
-        for from in 0..SERVERS {
-            for to in (0..SERVERS).filter(|to| old.0[from][*to].blackout_until > now) {
+        for (from, routes) in old.0.iter().enumerate() {
+            for to in (0..SERVERS).filter(|to| routes[*to].blackout_until > now) {
                 self.reset_streams(from, to, false);
             }
         }

@@ -13,7 +13,7 @@ const FINAL_PAUSE: Micros = 60 * SEC;
 
 /// Whether a stanza answers a `<locate/>` without items.
 pub(super) fn is_site_list(stanza: &Stanza) -> bool {
-    let children = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()).unwrap_or_default();
+    let children = stanza.content.find("fmuc", ns::FMUC).map_or_default(|fmuc| fmuc.children());
     children.find("located", ns::WARREN_FMUC).is_some_and(|answer| !answer.children().has("item", ns::WARREN_FMUC))
 }
 

@@ -313,7 +313,7 @@ impl DirectClient {
     /// Sends an IQ of type `get` or `set`, and returns the result or error.
     pub async fn iq(&mut self, type_: &str, to: Option<&str>, payload: &str) -> Result<Element> {
         self.next_id += 1;
-        let (id, to) = (format!("iq-{}", self.next_id), to.map(|to| format!(" to='{to}'")).unwrap_or_default());
+        let (id, to) = (format!("iq-{}", self.next_id), to.map_or_default(|to| format!(" to='{to}'")));
         self.send(&format!("<iq type='{type_}' id='{id}'{to}>{payload}</iq>")).await?;
         self.expect(&format!("the response to {payload:.200}"), |stanza| {
             stanza.attr("id") == Some(&id) && matches!(stanza.attr("type"), Some("result" | "error"))

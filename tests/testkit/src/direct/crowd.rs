@@ -170,7 +170,7 @@ impl User {
     async fn run(mut self) {
         let mut lost_at = None;
         // The users of one room start on different nodes.
-        for attempt in self.index / self.config.rooms.len().. {
+        for attempt in self.index / self.config.rooms.len()..usize::MAX {
             let connector = self.config.connectors[attempt % self.config.connectors.len()].clone();
             let Err(error) = self.connect_and_chat(&connector, &mut lost_at).await;
             let was_online = {
@@ -275,7 +275,7 @@ pub async fn read_archive(
 ) -> Result<Vec<(String, String)>> {
     let mut messages = Vec::new();
     loop {
-        let position = after.as_ref().map(|id| format!("<after>{id}</after>")).unwrap_or_default();
+        let position = after.as_ref().map_or_default(|id| format!("<after>{id}</after>"));
         let query =
             format!("<query xmlns='{}'><set xmlns='{}'><max>250</max>{position}</set></query>", ns::MAM, ns::RSM);
         client.send(&format!("<iq type='set' id='archive' to='{room}'>{query}</iq>")).await?;

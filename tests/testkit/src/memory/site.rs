@@ -336,7 +336,7 @@ impl MemorySite {
             node.node.handle(Input::Admin { call, command: Box::new(command) }, now, &mut requests);
         }
         self.execute(index, requests, now)?;
-        Ok(self.running.as_mut().map(|running| std::mem::take(&mut running.admin_results)).unwrap_or_default())
+        Ok(self.running.as_mut().map_or_default(|running| std::mem::take(&mut running.admin_results)))
     }
 
     /// Passes `input` to the first node, which receives all of the site's stanzas, and executes all resulting requests.

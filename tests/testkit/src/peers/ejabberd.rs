@@ -352,7 +352,7 @@ impl Config {
             logs: vec![self.log()],
         })?;
         child.wait_for_line("READY", START_TIMEOUT).await?;
-        let host = self.hosts.first().map(String::as_str).unwrap_or_default();
+        let host = self.hosts.first().map_or_default(String::as_str);
         child.wait_for_stream(ports.c2s.addr(), "jabber:client", host, START_TIMEOUT).await?;
         child.wait_for_stream(ports.s2s.addr(), "jabber:server", host, START_TIMEOUT).await?;
         for ((domain, _), port) in self.components.iter().zip(&ports.components) {

@@ -229,7 +229,7 @@ impl Config {
             env: vec![],
             logs: vec![self.log()],
         })?;
-        let host = self.hosts.first().map(String::as_str).unwrap_or_default();
+        let host = self.hosts.first().map_or_default(String::as_str);
         child.wait_for_stream(c2s.addr(), "jabber:client", host, START_TIMEOUT).await?;
         child.wait_for_stream(s2s.addr(), "jabber:server", host, START_TIMEOUT).await?;
         if let Some((domain, _)) = self.components.first() {

@@ -106,7 +106,7 @@ pub fn error_of(stanza: &Element) -> Option<StanzaError> {
     let defined = |child: &&Element| child.has_ns(NS) && child.name() != "text";
     Some(StanzaError {
         kind: error.attr("type").unwrap_or_default().to_owned(),
-        condition: error.children().find(defined).map(|child| child.name().to_owned()).unwrap_or_default(),
+        condition: error.children().find(defined).map_or_default(|child| child.name().to_owned()),
         by: error.attr("by").map(str::to_owned),
         text: error.children().find(|child| child.is("text", NS)).map(Element::text),
         extra: error.children().filter(|child| !child.has_ns(NS)).map(|child| child.name().to_owned()).collect(),

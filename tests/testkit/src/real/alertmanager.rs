@@ -56,7 +56,7 @@ impl Alertmanager {
         let port = Port::reserve()?;
         let file = dir.path().join("alertmanager.yml");
         std::fs::write(&file, config.to_string())?;
-        let gossip_address = gossip_port.as_ref().map(|port| port.addr().to_string()).unwrap_or_default();
+        let gossip_address = gossip_port.as_ref().map_or_default(|port| port.addr().to_string());
         let args = [
             format!("--config.file={}", file.display()),
             format!("--storage.path={}", dir.path().display()),

@@ -419,7 +419,7 @@ impl<S: Harness> Runner<'_, S> {
     fn describe_other_queues(&self, point: &ObservationPoint) -> String {
         let mut out = String::new();
         for (other, queue) in self.pending.iter().filter(|(other, queue)| *other != point && !queue.is_empty()) {
-            let first = queue.front().map(pretty).unwrap_or_default();
+            let first = queue.front().map_or_default(pretty);
             _ = write!(out, "\nMeanwhile, {other}\n{first}");
         }
         out

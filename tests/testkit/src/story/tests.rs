@@ -55,7 +55,7 @@ impl Harness for StubRoom {
         } else {
             self.ids += 1;
             let nick = self.occupants.iter().find(|(user, _)| user == actor).map(|(_, nick)| nick.clone()).unwrap();
-            let body = stanza.get_child("body", "jabber:client").map(Element::text).unwrap_or_default();
+            let body = stanza.get_child("body", "jabber:client").map_or_default(Element::text);
             for (user, _) in self.occupants.clone() {
                 let xml = format!(
                     "<message type='groupchat' from='{ROOM}/{nick}' id='{}'><body>{body}</body>\

@@ -69,7 +69,7 @@ fn put_topic(tx: &mut Transaction<'_>, row: &AccountRow, settings: &ClientSettin
     let (Some(scope), Some(topic)) = (scope(row, settings), stored_topic(tx, &row.name)?) else { return Ok(()) };
     let now = clock::wall();
     update(tx, &row.name, |phone| {
-        let known = phone.topic.as_ref().map(|topic| topic.version).unwrap_or_default();
+        let known = phone.topic.as_ref().map_or_default(|topic| topic.version);
         // An adopted topic may come from a backup, and must lose against whatever the person has done since.
         let version = next_version(known, if is_adopted { UnixMs(0) } else { now });
         let check = new_check(row, phone.check(), &BTreeSet::new(), settings, now);
@@ -217,7 +217,7 @@ fn new_check(
 ) -> Option<Check> {
     let former = previous.map_or_else(|| left.clone(), |previous| left | &previous.former_groups);
     Some(Check {
-        at: next_version(previous.map(|previous| previous.at).unwrap_or_default(), now),
+        at: next_version(previous.map_or_default(|previous| previous.at), now),
         is_rejected: false,
         due: Reverse(row.valid_until?),
         asked_at: None,

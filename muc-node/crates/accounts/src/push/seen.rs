@@ -24,8 +24,8 @@ impl LoggedMessage<'_> {
         let mut accounts_by_position = HashMap::<String, Vec<String>>::new();
         for ItemRow { account, payload, .. } in positions {
             let item = Content::from_canonical(&payload).unwrap_or_default();
-            let displayed = item.iter().next().map(|element| element.children()).unwrap_or_default();
-            let inbox = displayed.find("inbox", ns::WARREN_UNREAD).map(|inbox| inbox.children()).unwrap_or_default();
+            let displayed = item.iter().next().map_or_default(|element| element.children());
+            let inbox = displayed.find("inbox", ns::WARREN_UNREAD).map_or_default(|inbox| inbox.children());
             let lists =
                 |name: &str| inbox.iter().any(|it| it.name == name && it.attr("id").as_deref() == Some(self.id));
             if lists("seen") {

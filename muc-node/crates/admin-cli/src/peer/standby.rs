@@ -42,7 +42,7 @@ pub(super) fn invitation_remark(site: &Site, code: &Code) -> String {
         return "As the standby, it gets every room that you offer to any site, and may relay those sites' users too.\n".to_owned();
     }
     let standby = find(site, StandbyPart::Standby).filter(|standby| standby.domain != code.site);
-    standby.map(|standby| format!("Copy this FederationPeer to the standby, {}.\n", standby.name)).unwrap_or_default()
+    standby.map_or_default(|standby| format!("Copy this FederationPeer to the standby, {}.\n", standby.name))
 }
 
 /// Further lines for the administrator of the joining site, or nothing.

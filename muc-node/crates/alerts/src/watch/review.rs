@@ -79,7 +79,7 @@ impl Review<'_> {
     /// Ends the alerts whose cause has gone. Those that this site has opened for a site that it no longer watches end
     /// without a message.
     pub fn ends(self, watch: Option<&Watch>) -> Vec<Batch> {
-        let verdicts = watch.map(|watch| self.verdicts(watch)).unwrap_or_default();
+        let verdicts = watch.map_or_default(|watch| self.verdicts(watch));
         let own_domain = self.source.author.jid.domain().as_str();
         let end = |(key, id): (Id, Id)| {
             let alert = self.set.get(id)?;

@@ -288,7 +288,7 @@ fn deferred_row_holds_back_the_watermark() {
     let ping = write_unconfirmed(&mut world, 1, 11);
     world.answer_ping_id("x.lit", &ping);
     world.mark(1, "x.lit", ReplayMark::Start);
-    let except = smallvec::smallvec!["x.lit".into()];
+    let except = smallvec::SmallVec::from(["x.lit".into()]);
     world.release(
         1,
         Some(12),
@@ -313,7 +313,7 @@ fn deferred_row_holds_back_the_watermark() {
 #[test]
 fn deferred_row_without_a_replay_requests_one() {
     let mut world = two_rooms(settings());
-    let except = smallvec::smallvec!["x.lit".into()];
+    let except = smallvec::SmallVec::from(["x.lit".into()]);
     world.release(
         1,
         Some(12),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::{BareJid, Jid};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use warren_egress::{Consumed, Egress, Event, FaultInjection, Settings};
 use warren_model::{Batch, Now, RoomId, Seq, UnixMs};
 use warren_xmpp::broadcast::{Broadcast, GroupChange, Member, Output, PathState, ReplayMark, SessionId};
@@ -48,7 +48,7 @@ pub fn member(session: u32, domain: &str, join_seq: u64) -> Member {
 pub fn broadcast(n: u64, seq: Option<u64>) -> Broadcast {
     let id = seq.map_or_else(|| format!("{n}/-"), |seq| format!("{n}/{seq}"));
     let plain = StanzaWriter::new(MessageType::Unspecified).from(room(n).as_str()).id(Some(&id)).finish();
-    Broadcast { seq: seq.map(Seq), only: None, except: smallvec![], variants: plain.into(), annotated: None }
+    Broadcast { seq: seq.map(Seq), only: None, except: SmallVec::new(), variants: plain.into(), annotated: None }
 }
 
 impl World {
@@ -242,6 +242,6 @@ impl World {
 }
 
 fn error(condition: &str, by: Option<&str>) -> String {
-    let by = by.map(|by| format!(" by='{by}'")).unwrap_or_default();
+    let by = by.map_or_default(|by| format!(" by='{by}'"));
     format!("<error type='cancel'{by}><{condition} xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error>")
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use jid::Jid;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use warren_egress::Settings;
 use warren_model::Seq;
 use warren_xmpp::broadcast::{Broadcast, GroupChange, Output, PeerClass};
@@ -47,7 +47,7 @@ fn only_and_except_select_paths() {
     world.release(
         1,
         None,
-        Output::Broadcast(Broadcast { except: smallvec!["y.lit".into()], ..broadcast(1, None) }.into()),
+        Output::Broadcast(Broadcast { except: SmallVec::from(["y.lit".into()]), ..broadcast(1, None) }.into()),
     );
     let mut written = world.write();
     written.sort();

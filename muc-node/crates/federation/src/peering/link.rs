@@ -45,7 +45,7 @@ impl<S: Default> Peering<S> {
         (!self.is_warren() && self.row.state == PeeringState::Up).then(|| last_write.max(self.state_entered_at))
     }
 
-    pub(super) fn poll_next_page(&mut self, now: Duration, actions: &mut SmallVec<[Action; 4]>) {
+    pub(super) fn poll_next_page(&mut self, now: Duration, actions: &mut SmallVec<Action, 4>) {
         if self.send.next_page_at.take_if(|at| *at <= now).is_none() {
             return;
         }
@@ -58,7 +58,7 @@ impl<S: Default> Peering<S> {
 
     /// Resyncs at once if this room is waiting for a response that a closed connection may have lost. The backoff
     /// starts again, because the peer room did not cause the failure, and the link has a backoff of its own.
-    pub(super) fn on_interrupted(&mut self, context: &PeeringContext, actions: &mut SmallVec<[Action; 4]>) {
+    pub(super) fn on_interrupted(&mut self, context: &PeeringContext, actions: &mut SmallVec<Action, 4>) {
         match self.row.state {
             _ if self.is_receiving_response() => {
                 self.on_lost(Loss::Interrupted, context, actions);

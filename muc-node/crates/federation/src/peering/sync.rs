@@ -53,7 +53,7 @@ impl<S: Default> Peering<S> {
     /// Downstream side: stores the peer's summary of which of this room's occupants it already knows. The summary is
     /// dropped unless the peer is currently responding to a join.
     pub fn store_sketch(&mut self, sketch: OccupantSketch) {
-        self.roster.sketch_received = Some(sketch).filter(|_| self.row.state == PeeringState::Syncing);
+        self.roster.sketch_received = (self.row.state == PeeringState::Syncing).then_some(sketch);
     }
 
     /// Upstream side: remembers the summary of known occupants that this room sent to the peer. `known` maps each

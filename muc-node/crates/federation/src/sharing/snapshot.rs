@@ -136,7 +136,7 @@ impl Snapshot {
     pub fn read(header: &Header, last_items: &Content, state: Assembly) -> Option<Self> {
         let version = version_of(&last_items.find("copy", ns::WARREN_FMUC)?.attr("offer")?)?;
         let mut notes = state.notes.with_entries(state.entries.iter().map(|(user, value)| (user, *value)));
-        notes.service_bans = state.delegation.map(|delegation| delegation.bans).unwrap_or_default();
+        notes.service_bans = state.delegation.map_or_default(|delegation| delegation.bans);
         Some(Self { origin: header.origin.clone()?, version, notes })
     }
 

@@ -120,9 +120,9 @@ pub(super) fn apply_settings(settings: &ChildRef<'_>, config: &mut RoomConfig) {
     config.owners.language = truncate(&settings.attr("lang").unwrap_or_default(), MAX_LANGUAGE_CHARS);
     config.owners.hidden = flag("hidden");
     config.owners.outage_notices_disabled = flag("no-notices");
-    config.owners.private_messages = private_messages.map(|(value, _)| *value).unwrap_or_default();
+    config.owners.private_messages = private_messages.map_or_default(|(value, _)| *value);
     config.owners.urgent = UrgentPolicy {
-        senders: settings.attr("urgent").as_deref().map(UrgentSenders::from_name).unwrap_or_default(),
+        senders: settings.attr("urgent").as_deref().map_or_default(UrgentSenders::from_name),
         prefix: flag("urgent-prefix"),
     };
     config.owners.all_sites = flag("all-sites");

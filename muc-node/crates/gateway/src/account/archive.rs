@@ -12,7 +12,7 @@ pub(super) fn query(query: &ChildRef<'_>, is_submitted: bool) -> Response {
         let fields = fields.map(|(var, type_)| Field::new(var, type_));
         return Ok(Some(El::ns("query", ns::MAM).child(El::typed(form(ns::MAM, fields)))));
     }
-    let page = query.children().find("set", ns::RSM).map(|set| set.children()).unwrap_or_default();
+    let page = query.children().find("set", ns::RSM).map_or_default(|set| set.children());
     if page.iter().any(|bound| matches!(bound.name, "after" | "before") && !bound.text().is_empty()) {
         return Err(Refusal::not_found("the archive has no message with this id"));
     }

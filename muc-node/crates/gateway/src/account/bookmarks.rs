@@ -61,7 +61,7 @@ impl Bookmark {
             autojoin: conference.attr("autojoin").is_some_and(|value| is_true(&value)),
             nick: text("nick"),
             password: text("password"),
-            extensions: children.find("extensions", NATIVE).map(|el| el.children().bytes().clone()).unwrap_or_default(),
+            extensions: children.find("extensions", NATIVE).map_or_default(|el| el.children().bytes().clone()),
         }
     }
 
@@ -178,7 +178,7 @@ pub(super) fn replace_legacy_list(edit: &mut Edit<'_>, storage: &ChildRef<'_>) -
     edit.clear(Collection::Bookmark);
     for conference in children.iter().filter(|child| child.is("conference", LEGACY)) {
         let room = parse_room(conference.attr("jid").as_deref())?;
-        let extensions = old.get(&room).map(|old| old.extensions.clone()).unwrap_or_default();
+        let extensions = old.get(&room).map_or_default(|old| old.extensions.clone());
         put(edit, &room, &Bookmark { extensions, ..Bookmark::parse(&conference) })?;
     }
     let extras = children.filter(|child| !child.is("conference", LEGACY));

@@ -171,7 +171,7 @@ impl Summary {
     /// section 4).
     pub fn stamp_presence(&self, presence: &mut Stanza) {
         let Some(hash) = &self.avatar_hash else { return };
-        let update = presence.content.find("x", VCARD_UPDATE).map(|x| x.children()).unwrap_or_default();
+        let update = presence.content.find("x", VCARD_UPDATE).map_or_default(|x| x.children());
         if update.find("photo", VCARD_UPDATE).is_some_and(|photo| photo.text().is_empty()) {
             return;
         }

@@ -23,7 +23,7 @@ impl OfflineMessage {
     /// Returns `None` for a stanza that has no meaning later.
     pub fn new(message: &Stanza, now: UnixMs) -> Option<Self> {
         let (from, account) = (message.head.from.as_ref()?, message.head.to.as_ref()?.to_bare());
-        let muc = message.content.find("x", ns::MUC_USER).map(|x| x.children()).unwrap_or_default();
+        let muc = message.content.find("x", ns::MUC_USER).map_or_default(|x| x.children());
         let is_invitation = muc.has("invite", ns::MUC_USER);
         let has_meaning = is_invitation || muc.has("decline", ns::MUC_USER) || message.content.has("body", ns::CLIENT);
         if !has_meaning || !message.head.type_.is_normal_message() && message.head.type_ != MessageType::Chat {

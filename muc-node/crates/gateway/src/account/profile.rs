@@ -90,8 +90,8 @@ pub(super) fn set_vcard(edit: &mut Edit<'_>, vcard: &ChildRef<'_>) -> Result<(),
         None => edit.clear(Collection::Nick),
     }
 
-    let photo = fields.find("PHOTO", ns::VCARD).map(|photo| photo.children()).unwrap_or_default();
-    let text = |name| photo.find(name, ns::VCARD).map(|child| child.text()).unwrap_or_default();
+    let photo = fields.find("PHOTO", ns::VCARD).map_or_default(|photo| photo.children());
+    let text = |name| photo.find(name, ns::VCARD).map_or_default(|child| child.text());
     set_avatar(edit, &Avatar { media_type: text("TYPE"), base64: text("BINVAL") })
 }
 

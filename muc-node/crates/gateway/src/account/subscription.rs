@@ -11,7 +11,7 @@ use crate::presence::PresenceState;
 
 fn pubsub_children(iq: &Stanza) -> Content {
     let pubsub = iq.content.find("pubsub", ns::PUBSUB).filter(|_| iq.head.type_ == IqType::Set);
-    pubsub.map(|pubsub| pubsub.children()).unwrap_or_default()
+    pubsub.map_or_default(|pubsub| pubsub.children())
 }
 
 fn request_in(children: &Content) -> Option<ChildRef<'_>> {

@@ -156,7 +156,7 @@ impl Fixture {
     /// Reads up to about `max` bytes, but only if the gateway has reported the stream as writable.
     fn read_bytes(&mut self, stream: StreamId, max: usize) -> Vec<u8> {
         self.collect();
-        let mut out = self.closed.get_mut(&stream).map(std::mem::take).unwrap_or_default();
+        let mut out = self.closed.get_mut(&stream).map_or_default(std::mem::take);
         if self.writable.contains(&stream) && !self.gateway.write(stream, &mut out, max, self.now) {
             self.writable.remove(&stream);
         }

@@ -81,7 +81,7 @@ impl Claim {
 
     fn of_peer(stanza: &Stanza, domain: &str) -> Option<Self> {
         let bytes = stanza.content.bytes().len();
-        let extensions = stanza.content.find("fmuc", ns::FMUC).map(|fmuc| fmuc.children()).unwrap_or_default();
+        let extensions = stanza.content.find("fmuc", ns::FMUC).map_or_default(|fmuc| fmuc.children());
         let is_repeated = extensions.has_ns(ns::WARREN_FMUC);
         if stanza.head.type_ == PresenceType::Available {
             // A Warren peer's presence outside the sequence starts a sync, or acknowledges.

@@ -290,17 +290,17 @@ fn build_site(
     let equal_sites = service.and_then(|service| service.equal_sites.as_ref()).into_iter().flat_map(|it| &it.sites);
     Site {
         domain: domain.into(),
-        home_domains: service.map(|service| service.home_domains.clone()).unwrap_or_default(),
+        home_domains: service.map_or_default(|service| service.home_domains.clone()),
         peers: peers::effective(service, registry.peers(), standbys),
         equal_site_names: equal_sites.map(|site| (site.domain.clone(), site.name.clone())).collect(),
         quick_file_bytes: BTreeMap::new(),
-        timers: service.map(|service| service.timers).unwrap_or_default(),
-        limits: service.map(|service| service.limits).unwrap_or_default(),
+        timers: service.map_or_default(|service| service.timers),
+        limits: service.map_or_default(|service| service.limits),
         // Until a MucService is applied, room creation is disabled.
         room_creation: service.map_or(RoomCreation::Nobody, |service| service.room_creation),
         retention: service.map(|service| service.retention),
         archive_disabled: service.is_some_and(|service| service.archive_disabled),
-        staff: service.map(|service| service.staff.clone()).unwrap_or_default(),
+        staff: service.map_or_default(|service| service.staff.clone()),
         maintenance_until: service.and_then(|service| service.maintenance_until),
         bans,
         direct_domain: service.and_then(|service| Some(service.clients.as_ref()?.domain.clone())),

@@ -68,7 +68,7 @@ impl PendingWrites {
         if applied == Applied::Unchanged && !self.names().any(|name| *name == object.name) {
             return Err(Outcome::Done(applied));
         }
-        let review = stored.map(|stored| RoomReview::of(&object, stored, registry)).unwrap_or_default();
+        let review = stored.map_or_default(|stored| RoomReview::of(&object, stored, registry));
         if let Some(refusal) = review.refusal(&object) {
             roll_back(registry, &object, before);
             return Err(Outcome::Refused(refusal));

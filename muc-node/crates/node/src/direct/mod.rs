@@ -223,7 +223,7 @@ impl DirectState {
 /// Applies `spec.clients` of the current configuration.
 pub(crate) fn configure(node: &mut Node, now: Now) {
     let clients = node.config.registry().service(node.domain()).and_then(|service| service.clients.as_ref());
-    let previous = std::mem::replace(&mut node.direct.config, clients.map(Config::from).unwrap_or_default());
+    let previous = std::mem::replace(&mut node.direct.config, clients.map_or_default(Config::from));
     if previous.domain == node.direct.config.domain {
         return;
     }

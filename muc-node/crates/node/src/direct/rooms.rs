@@ -66,7 +66,7 @@ impl Rooms {
         let Some(membership) = presence.head.from.as_ref().and_then(|from| self.0.get_mut(&from.to_bare())) else {
             return;
         };
-        let statuses = presence.content.find("x", ns::MUC_USER).map(|x| x.children()).unwrap_or_default();
+        let statuses = presence.content.find("x", ns::MUC_USER).map_or_default(|x| x.children());
         let has_status = |code| statuses.iter().any(|status| status.attr("code").as_deref() == Some(code));
         let type_ = &presence.head.type_;
         // An error for an occupant refuses only a change of its nickname or status. Status 303 is such a change.

@@ -91,7 +91,7 @@ pub(crate) fn refresh(node: &mut Node, now: Now) {
         (None, Some(received)) => received.retain(|peer, _| site.peers.contains_key(peer)),
         (_, None) => {}
     }
-    let mut sites = state.received.as_ref().map(|received| policy::accepted(received, site)).unwrap_or_default();
+    let mut sites = state.received.as_ref().map_or_default(|received| policy::accepted(received, site));
     sites.insert(site.domain.clone(), own.clone());
     policy::disambiguate(&mut sites, &site.domain);
     if service.clients.as_ref().is_some_and(|clients| !clients.list_accounts) {

@@ -261,7 +261,7 @@ impl Sender {
             }
             _ if is_error => self.restart(),
             Step::Update(updated) => {
-                let refused = payload("refused").map(|sites| sites.text()).unwrap_or_default();
+                let refused = payload("refused").map_or_default(|sites| sites.text());
                 for (site, sums) in updated {
                     if refused.split(' ').any(|other| *other == *site) {
                         tracing::warn!(peer = ?stanza.head.from, %site, "a peer refuses a list of people that exceeds its limits");

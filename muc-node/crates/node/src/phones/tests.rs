@@ -88,7 +88,7 @@ impl World {
 
     fn subscribe(&mut self, site: usize, user: &str) {
         self.change(site, user, |phone, now| {
-            let known = phone.topic.as_ref().map(|topic| topic.version).unwrap_or_default();
+            let known = phone.topic.as_ref().map_or_default(|topic| topic.version);
             phone.topic = Some(subscribed(user, next_version(known, now)));
         });
     }

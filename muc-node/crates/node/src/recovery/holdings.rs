@@ -49,7 +49,7 @@ impl Listing {
             return None;
         }
         if let Some(jid) = self.candidates.pop_front() {
-            self.cursor = jid.node().map(ToString::to_string).unwrap_or_default();
+            self.cursor = jid.node().map_or_default(ToString::to_string);
             return Some(Query::Room { jid, limits: LoadLimits { messages: 0, bytes: 0, keys: 0 } });
         }
         self.has_more_candidates.then(|| Query::SharedRooms {

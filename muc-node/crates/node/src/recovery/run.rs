@@ -124,7 +124,7 @@ fn is_source(peer: &PeerConfig, record: &RecoveryRecord) -> bool {
     if peer.is_equal || peer.suspended || is_revoked || record.request.former_hub.as_ref() == Some(&peer.domain) {
         return false;
     }
-    let state = |domain: &str| record.sources.get(domain).map(|source| source.state).unwrap_or_default();
+    let state = |domain: &str| record.sources.get(domain).map_or_default(|source| source.state);
     match &peer.standby {
         _ if record.request.trust.contains(&peer.domain) => true,
         // A ship connects to the standby only while the hub is away.

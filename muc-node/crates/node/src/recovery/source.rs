@@ -118,7 +118,7 @@ impl Source {
         self.totals.state = SourceState::Running;
         self.progressed_at = now;
         for entry in page.entries {
-            self.cursor = entry.source.node().map(ToString::to_string).unwrap_or_default();
+            self.cursor = entry.source.node().map_or_default(ToString::to_string);
             self.totals.rooms += 1;
             let task = Task {
                 room: entry.room,

@@ -113,7 +113,7 @@ pub(super) fn respond(stanza: &Stanza, site: &Site) -> Response {
 
 /// The paged disco#items response (XEP-0045 6.3). Each item of `rooms` holds a room's address and title.
 pub(super) fn disco_items<'a>(stanza: &Stanza, rooms: impl Iterator<Item = (&'a BareJid, &'a str)>) -> Option<Bytes> {
-    let request = stanza.content.find("query", ns::DISCO_ITEMS).map(|query| query.children()).unwrap_or_default();
+    let request = stanza.content.find("query", ns::DISCO_ITEMS).map_or_default(|query| query.children());
     let rooms = rooms.map(|(jid, title)| (jid.as_str(), display_name(jid, title)));
     let item = |jid: &str, name: &Cow<'_, str>| El::new("item").attr("jid", jid).attr("name", &**name);
     result_reply(&stanza.head, Some(page(El::ns("query", ns::DISCO_ITEMS), &stanza.head, &request, rooms, item)))

@@ -80,7 +80,7 @@ pub(super) fn in_content(content: &Content) -> impl Iterator<Item = Link<'_>> {
 
 /// Gives each link its `new_prefix`, if it has one, and moves the offsets into the body (XEP-0372, XEP-0428).
 pub(super) fn rewrite(content: &Content, new_prefix: impl Fn(&Link<'_>) -> Option<String>) -> Content {
-    let body = content.find("body", ns::CLIENT).map(|body| body.text()).unwrap_or_default();
+    let body = content.find("body", ns::CLIENT).map_or_default(|body| body.text());
     let offsets = Offsets::new(&body, &new_prefix);
     let mut result = String::with_capacity(content.bytes().len());
     for child in content.iter() {

@@ -18,7 +18,7 @@ pub(crate) fn reaction_target(content: &Content) -> Option<Box<str>> {
 
 /// For each of the reactions in `content`, whether it is one that acknowledges.
 pub(super) fn reactions(content: &Content) -> Vec<bool> {
-    let reactions = content.find("reactions", ns::REACTIONS).map(|list| list.children()).unwrap_or_default();
+    let reactions = content.find("reactions", ns::REACTIONS).map_or_default(|list| list.children());
     let acknowledges = |emoji: &str| {
         emoji.starts_with(EMOJIS) && emoji.chars().count() <= MAX_EMOJI_CHARS && !emoji.contains(char::is_alphanumeric)
     };

@@ -101,7 +101,7 @@ fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
 }
 
 fn items(content: &Content) -> Content {
-    content.find("query", ns::MUC_ADMIN).map(|query| query.children()).unwrap_or_default()
+    content.find("query", ns::MUC_ADMIN).map_or_default(|query| query.children())
 }
 
 /// Some libraries have one type for all MUC items, and always write it in the namespace `muc#user`.

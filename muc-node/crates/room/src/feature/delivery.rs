@@ -148,7 +148,7 @@ pub(crate) fn complete_command(outbox: &mut Outbox, request: &Head, report: Opti
     let width = if without_file > 0 { columns.len() } else { columns.len() - 1 };
     let mut table = Table::new(&columns[..width]);
     for (site, state) in &report.sites {
-        let wait = state.wait_seconds().map(|seconds| seconds.to_string()).unwrap_or_default();
+        let wait = state.wait_seconds().map_or_default(|seconds| seconds.to_string());
         let cells: [&str; 5] =
             [site, state.name(), state.link().unwrap_or_default(), &wait, state.file().unwrap_or_default()];
         table = table.row(&cells);

@@ -31,7 +31,7 @@ impl ErasedUsers {
 
     pub(super) fn restore(records: &[RecordRow]) -> Self {
         let record = records.iter().find(|record| &*record.key == Self::RECORD_KEY);
-        record.map(|record| Self::decode(&record.body)).unwrap_or_default()
+        record.map_or_default(|record| Self::decode(&record.body))
     }
 
     /// Whether the user with this occupant id was erased at or after the time `since`.

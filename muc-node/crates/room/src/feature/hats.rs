@@ -160,7 +160,7 @@ fn apply_command(hats: &mut Hats, node: &str, fields: &Content) -> Result<BTreeS
     let uri = text(URI).ok_or(bad("choose a hat"))?;
     let hat = hats.get_mut(&*uri).ok_or((ErrorType::Cancel, Condition::ItemNotFound, "the room has no such hat"))?;
     if node == DESTROY {
-        return Ok(hats.remove(&*uri).map(|hat| hat.given_to).unwrap_or_default());
+        return Ok(hats.remove(&*uri).map_or_default(|hat| hat.given_to));
     }
     let user =
         text(USER).and_then(|user| Jid::new(&user).ok()).map(Jid::into_bare).filter(|user| user.node().is_some());

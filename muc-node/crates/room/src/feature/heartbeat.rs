@@ -175,7 +175,7 @@ fn run_round(room: &mut Room) {
     send_pulse(room);
     // The node runs this query after the commit, so its result confirms the round.
     room.outbox.query_store(Reader::Heartbeats, Query::Page { room: room.info.id(), after: room.log.head(), max: 1 });
-    log(room, |review, watch| watch.map(|watch| review.firings(watch)).unwrap_or_default());
+    log(room, |review, watch| watch.map_or_default(|watch| review.firings(watch)));
 }
 
 /// The pulse waits for the commit of the record, so it stops when the store does.

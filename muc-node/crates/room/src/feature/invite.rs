@@ -219,7 +219,7 @@ pub(super) fn handle_invite(room: &mut Room, incoming: &Incoming<'_>, x: &Conten
             affiliation::set(room, &invitee.to_bare(), Affiliation::Member, None, Some(&inviter), false);
         }
         if let Some(copy) = copy {
-            let reason = invite.children().find("reason", ns::MUC_USER).map(|reason| reason.text()).unwrap_or_default();
+            let reason = invite.children().find("reason", ns::MUC_USER).map_or_default(|reason| reason.text());
             room.federation().sharing().queue_invitation(&copy, incoming.from.to_bare(), invitee.into_bare(), &reason);
             continue;
         }

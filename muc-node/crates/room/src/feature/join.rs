@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use jid::Jid;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use subtle::ConstantTimeEq;
 use warren_model::fault::injected;
 use warren_model::{Affiliation, Anonymity, LogKind, UnixMs};
@@ -130,7 +130,7 @@ impl HistoryLimits {
     /// The earliest requested timestamp, combining the `seconds` and `since` attributes.
     pub(crate) fn since(&self, now: UnixMs) -> UnixMs {
         let by_seconds =
-            self.seconds.map(|seconds| UnixMs(now.0.saturating_sub(seconds.saturating_mul(1000)))).unwrap_or_default();
+            self.seconds.map_or_default(|seconds| UnixMs(now.0.saturating_sub(seconds.saturating_mul(1000))));
         by_seconds.max(self.since.unwrap_or_default())
     }
 
@@ -311,7 +311,7 @@ pub(super) fn answer_rejoin(room: &mut Room, from: &Jid, nick: &Nick, join: &Sta
     let list_bytes = affiliation_versions::send_list_on_join(room, from, nick, join);
     let mode = room.features.reconnects.take_join_mode(join);
     let Some(occupant) = room.occupants.get(nick) else { return };
-    let limits = join.content.find("x", ns::MUC).map(|x| HistoryLimits::parse(&x.children())).unwrap_or_default();
+    let limits = join.content.find("x", ns::MUC).map_or_default(|x| HistoryLimits::parse(&x.children()));
     let parts =
         room.view().render_join_sequence(occupant, from, room.log.head().next(), &limits, Some(&join.head), &mode);
     room.outbox.charge_reply(from, list_bytes + parts.iter().map(Bytes::len).sum::<usize>());
@@ -354,7 +354,7 @@ pub(super) fn add_session(
     room.occupants.add(nick, client, seq, || Occupant {
         nick: nick.clone(),
         role,
-        sessions: smallvec![],
+        sessions: SmallVec::new(),
         home: Home::Local,
         occupant_id,
         presence: presence.clone(),
@@ -389,8 +389,7 @@ fn complete_join(room: &mut Room, incoming: &Incoming<'_>, nick: &Nick, limits: 
     let Some(occupant) = room.occupants.get(nick) else { return };
     let sequence =
         room.view().render_join_sequence(occupant, &incoming.from, seq, limits, Some(&incoming.stanza.head), &mode);
-    let others: smallvec::SmallVec<[_; 2]> =
-        occupant.sessions.iter().filter(|s| s.join_seq != seq).map(|s| s.id).collect();
+    let others: SmallVec<_, 2> = occupant.sessions.iter().filter(|s| s.join_seq != seq).map(|s| s.id).collect();
     let shown = room.view().current_presence(occupant);
     let variants: Option<Variants> =
         (!is_additional_session && !shown.hidden).then(|| room.view().presence_variants(&shown, others));

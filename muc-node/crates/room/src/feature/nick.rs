@@ -142,8 +142,7 @@ fn change_nick_reflected(room: &mut Room, old: &Nick, new: &Nick, reflection: Re
         ..Entry::new(LogKind::Nick, Payload::Nick(change.clone()))
     });
     let seq = logged.row.seq;
-    let gone: Vec<_> =
-        room.occupants.get(old).map(|o| o.sessions.iter().map(|s| s.jid.clone()).collect()).unwrap_or_default();
+    let gone: Vec<_> = room.occupants.get(old).map_or_default(|o| o.sessions.iter().map(|s| s.jid.clone()).collect());
     for jid in gone {
         room.outbox.persist(Row::OccupantGone { jid, nick: Box::from(&**old) });
     }

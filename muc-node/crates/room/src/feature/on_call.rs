@@ -97,7 +97,7 @@ fn store(room: &mut Room, hand_over: HandOver) {
 }
 
 fn next(room: &Room, user: Option<BareJid>) -> HandOver {
-    let name = user.as_ref().map(|user| name_of(room.view(), user)).unwrap_or_default();
+    let name = user.as_ref().map_or_default(|user| name_of(room.view(), user));
     let state = &room.features.on_call;
     let mut hand_over = state.next(room.outbox.now().wall, user, name);
     if let Some(latest) = &state.latest

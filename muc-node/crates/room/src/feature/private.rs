@@ -200,7 +200,7 @@ pub(crate) fn route(room: &mut Room, message: PrivateMessage<'_>) -> Result<(), 
 
 /// Whether the occupant's role permits private messages.
 pub(crate) fn may_send_private(info: &RoomInfo, occupants: &Occupants, nick: &str) -> bool {
-    let role = occupants.get(nick).map(|occupant| occupant.role).unwrap_or_default();
+    let role = occupants.get(nick).map_or_default(|occupant| occupant.role);
     match info.config().owners.private_messages {
         PrivateMessages::Anyone => true,
         PrivateMessages::Participants => role >= Role::Participant,

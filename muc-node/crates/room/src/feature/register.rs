@@ -94,7 +94,7 @@ fn build_registration_form(
     }
     let current = reserved.or(incoming.sender.as_deref()).unwrap_or_default();
     let nick = field(NICK, FieldType::TextSingle, [current]).label("Nick").required();
-    let notify = preference_field(affiliations.get(&user).map(|row| row.notify).unwrap_or_default());
+    let notify = preference_field(affiliations.get(&user).map_or_default(|row| row.notify));
     let form = DataForm { instructions: Some(text.to_owned()), ..form(ns::MUC_REGISTER, [nick, notify]) };
     Ok(query.child(El::typed(form)))
 }
@@ -103,7 +103,7 @@ fn register(room: &mut Room, incoming: &Incoming<'_>, query: &Content) -> Result
     may_register(&room.info, &room.affiliations, incoming)?;
     let user = incoming.from.to_bare();
     let form = query.find("x", ns::DATA_FORMS).filter(|form| form.attr("type").as_deref() == Some("submit"));
-    let fields = form.map(|form| form.children()).unwrap_or_default();
+    let fields = form.map_or_default(|form| form.children());
     let nick = value(&fields, NICK).unwrap_or_default();
     let nick = validate_nick_reservation(room.view(), &user, &nick)?;
     let existing = room.affiliations.get(&user);
@@ -115,7 +115,7 @@ fn register(room: &mut Room, incoming: &Incoming<'_>, query: &Content) -> Result
     {
         return Err(TOO_MANY_RESERVED_NICKS);
     }
-    let before = room.affiliations.get(&user).map(|row| row.notify).unwrap_or_default();
+    let before = room.affiliations.get(&user).map_or_default(|row| row.notify);
     let notify = submitted_preference(&fields, before, room.affiliations.mentions())?;
     set_registration(&mut room.affiliations, &mut room.outbox, &user, Some((nick, notify)));
     Ok(())
@@ -143,7 +143,7 @@ pub(super) fn assign_reserved_nick(
     nick: &str,
 ) {
     let row = affiliations.get(user);
-    let notify = row.map(|row| row.notify).unwrap_or_default();
+    let notify = row.map_or_default(|row| row.notify);
     // Turn notifications off unless the user has consented to them. In a user-created room, a user consents by
     // registering a nick or by having been an occupant. An admin's request is not consent, because the room's creator
     // can make any address a member.

@@ -510,7 +510,7 @@ pub(super) fn tombstone_message(
 /// Logs and publishes a copy of a retraction or a moderation that names the message `id` instead.
 fn repeat_removal(room: &mut Room, removal: &DecodedRow, message: &Message, id: &str) {
     let original = Content::from_canonical(&message.content).unwrap_or_default();
-    let details = original.find("retract", ns::RETRACT).map(|retract| retract.children()).unwrap_or_default();
+    let details = original.find("retract", ns::RETRACT).map_or_default(|retract| retract.children());
     let mut content = Content::from_iter([El::ns("retract", ns::RETRACT).attr("id", id).raw(details.bytes())]);
     let author = removal.row.jid.as_ref();
     if author.is_some_and(|author| room.occupants.by_jid(author).is_none()) {

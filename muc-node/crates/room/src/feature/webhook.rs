@@ -64,7 +64,7 @@ pub(super) fn add(room: &mut Room, name: &str, webhook: &Webhook) -> Result<Impa
     let is_name = (1..=MAX_NAME_BYTES).contains(&name.len())
         && name.trim_matches('-') == name
         && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
-    let nick = ResourcePart::new(&webhook.nick).map(|nick| nick.as_str().trim().to_owned()).unwrap_or_default();
+    let nick = ResourcePart::new(&webhook.nick).map_or_default(|nick| nick.as_str().trim().to_owned());
     let address = room.info.jid().clone();
     let is_full = room.info.created_webhooks_mut().len() >= MAX_CREATED_WEBHOOKS;
     let refusal = match room.info.webhook(name) {

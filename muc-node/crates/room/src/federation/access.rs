@@ -156,7 +156,7 @@ impl Sender<'_> {
             // A site's last acknowledgement shows when it has lost its last member.
             for site in &excluded {
                 let peering = self.federation.peerings().find(|(peer, _)| *peer.domain().as_str() == **site);
-                let acked = peering.map(|(_, peering)| peering.row().tx_acked).unwrap_or_default();
+                let acked = peering.map_or_default(|(_, peering)| peering.row().tx_acked);
                 self.federation.lineage.access.end_period(site, role_of(site), acked, present.now);
             }
         }

@@ -124,7 +124,7 @@ impl<'a> Topology<'a> {
             peering.path_to_root().iter().take_while(|room| **room != *self.info.jid()).cloned().collect()
         };
         let rooms = |(room, peering): (&BareJid, &Peering)| [vec![room.clone()], further(peering)].concat();
-        uplink.map(rooms).unwrap_or_default()
+        uplink.map_or_default(rooms)
     }
 
     /// Checks whether a join from `peer` would form a cycle, because `peer` is further up in this room's chain of

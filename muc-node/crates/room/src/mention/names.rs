@@ -25,7 +25,7 @@ pub(crate) struct NameIndex {
 struct Node {
     /// The number of nicks that end at or below this node.
     uses: usize,
-    ending: SmallVec<[Nick; 1]>,
+    ending: SmallVec<Nick, 1>,
 }
 
 impl NameIndex {

@@ -185,7 +185,7 @@ impl Affiliations {
     /// The affiliation in a user's own entry, as it is shown to a reader of the list. `bans` is whether the reader may
     /// see bans. If not, an outcast appears unaffiliated.
     pub(crate) fn visible(&self, user: &BareJid, bans: bool) -> Affiliation {
-        mask_ban(self.get(user).map(|row| row.value).unwrap_or_default(), bans)
+        mask_ban(self.get(user).map_or_default(|row| row.value), bans)
     }
 
     /// The users who have reserved this nick or a confusable one.

@@ -250,7 +250,7 @@ impl Delivery {
     }
 
     /// The domains to which the room is currently resending its log.
-    pub(crate) fn replaying(&self) -> SmallVec<[Box<str>; 1]> {
+    pub(crate) fn replaying(&self) -> SmallVec<Box<str>, 1> {
         self.catchups
             .iter()
             .filter_map(|catchup| match &catchup.target {

@@ -397,6 +397,6 @@ impl RoomInfo {
     /// The earliest timestamp that the join history may include, according to its maximum age.
     pub(crate) fn history_cutoff(&self, now: Now) -> UnixMs {
         let age = self.config.history.max_age.map(|age| u64::try_from(age.as_millis()).unwrap_or(u64::MAX));
-        age.map(|age| UnixMs(now.wall.0.saturating_sub(age))).unwrap_or_default()
+        age.map_or_default(|age| UnixMs(now.wall.0.saturating_sub(age)))
     }
 }

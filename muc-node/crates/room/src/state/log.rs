@@ -195,7 +195,7 @@ impl RoomLog {
     }
 
     pub(crate) fn take_journal(&mut self) -> Vec<Arc<DecodedRow>> {
-        self.journal.as_mut().map(std::mem::take).unwrap_or_default()
+        self.journal.as_mut().map_or_default(std::mem::take)
     }
 
     /// Adds a stored message. The caller must then trim the history.

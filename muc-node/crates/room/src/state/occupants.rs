@@ -61,7 +61,7 @@ pub struct Occupant {
     /// Current role.
     pub role: Role,
     /// The occupant's clients. Never empty.
-    pub sessions: SmallVec<[Session; 1]>,
+    pub sessions: SmallVec<Session, 1>,
     /// Whether the occupant joined this room directly or on another site.
     pub home: Home,
     /// The occupant id (XEP-0421).
@@ -116,7 +116,7 @@ impl Occupant {
     }
 
     /// The ids of the occupant's sessions.
-    pub fn session_ids(&self) -> SmallVec<[SessionId; 2]> {
+    pub fn session_ids(&self) -> SmallVec<SessionId, 2> {
         self.sessions.iter().map(|session| session.id).collect()
     }
 }
@@ -494,7 +494,7 @@ fn account_key(client: &Jid) -> Box<str> {
 
 /// A multimap from a string to a few nicks.
 #[derive(Clone, Debug, Default)]
-struct NickIndex(HashMap<Box<str>, SmallVec<[Nick; 1]>>);
+struct NickIndex(HashMap<Box<str>, SmallVec<Nick, 1>>);
 
 impl NickIndex {
     fn get(&self, key: &str) -> &[Nick] {

@@ -18,7 +18,7 @@ fn control(children: &str) -> String {
 }
 
 fn join(h: Option<&str>) -> String {
-    let h = h.map(|h| format!(" h='{h}'")).unwrap_or_default();
+    let h = h.map_or_default(|h| format!(" h='{h}'"));
     let fmuc = format!(
         "<fmuc xmlns='http://isode.com/protocol/fmuc' from='hamlet@denmark.lit/a'><peering xmlns='urn:warren:fmuc:0'/>\
          <s xmlns='urn:warren:fmuc:0' session='00000000000000000000000000000001'{h}/></fmuc>"

@@ -9,7 +9,7 @@ use crate::three_sites::{ALL, HUB, SHIP, SHORE, site_config, three_sites, user};
 
 /// Sends a message whose `id` attribute is `id`, as a correction of `corrected` if that is given.
 fn write(room: &mut RoomHarness, from: &str, id: &str, corrected: Option<&str>, text: &str) -> Effects {
-    let replace = corrected.map(|id| format!("<replace xmlns='{}' id='{id}'/>", ns::CORRECT)).unwrap_or_default();
+    let replace = corrected.map_or_default(|id| format!("<replace xmlns='{}' id='{id}'/>", ns::CORRECT));
     let to = room.room.jid();
     room.stanza(&format!(
         "<message type='groupchat' id='{id}' from='{from}' to='{to}'><body>{text}</body>{replace}</message>"

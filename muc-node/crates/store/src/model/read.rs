@@ -50,9 +50,9 @@ impl Model {
             Query::Peerings { room } => QueryResult::Peerings(
                 self.rooms.get(room).iter().flat_map(|room| room.peerings.values()).cloned().collect(),
             ),
-            Query::Owed { room, peer, after, through } => QueryResult::Owed(
-                self.rooms.get(room).map(|room| room.owed(peer, *after, *through)).unwrap_or_default(),
-            ),
+            Query::Owed { room, peer, after, through } => {
+                QueryResult::Owed(self.rooms.get(room).map_or_default(|room| room.owed(peer, *after, *through)))
+            }
             Query::Find { room, refs: marks } => {
                 QueryResult::Positions(marks.iter().map(|mark| self.find(*room, mark)).collect())
             }

@@ -116,7 +116,7 @@ pub fn describe(db: &DbError) -> String {
         "42501" => ": grant the user the required privileges, or make it the owner of the tables",
         _ => "",
     };
-    let detail = db.constraint().map(|name| format!(", {name}")).unwrap_or_default();
+    let detail = db.constraint().map_or_default(|name| format!(", {name}"));
     format!("PostgreSQL: {} ({}{detail}){remedy}", db.message(), db.code().code())
 }
 

@@ -104,7 +104,7 @@ async fn commit_pipelined(wire: &mut Wire, lane: Lane, known: Option<Batch>, wor
     let mut group = Group::from_items(work);
     // `ASSERT_OWNERSHIP` can check that the first segment's rooms exist, unless that segment creates or destroys one.
     let first = group.segments.first_mut().filter(|segment| segment.rooms.is_empty());
-    let rooms = first.map(|segment| std::mem::take(&mut segment.required_rooms)).unwrap_or_default();
+    let rooms = first.map_or_default(|segment| std::mem::take(&mut segment.required_rooms));
     let mut calls = vec![fence(lane, known, &group.spans), assert_ownership(lane, &group, &rooms)];
     for segment in &group.segments {
         rows::push_calls(lane, segment, &mut calls).map_err(PgError::Constraint)?;

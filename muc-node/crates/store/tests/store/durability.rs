@@ -52,7 +52,7 @@ fn print_line(line: &str) {
 #[ignore = "child process of acknowledged_commits_survive_a_kill"]
 fn child_that_commits() {
     let (mut store, lane) = open();
-    for seq in 1.. {
+    for seq in 1..u64::MAX {
         store.commit(lane, &[work(1, vec![Row::Log(message(seq))])]).unwrap();
         print_line(&format!("ack {seq}"));
     }

@@ -233,7 +233,7 @@ impl Queues {
     pub fn should_abandon(&self, job: &Job) -> bool {
         let page = &job.push.notification;
         page.is_urgent
-            && match self.services.get(&job.service).map(|state| state.pace).unwrap_or_default() {
+            && match self.services.get(&job.service).map_or_default(|state| state.pace) {
                 // If ntfy is only slow, the repeat has the same sequence id and does not ring again.
                 Pace::Prompt => job.service == Service::Ntfy && page.alert.is_some(),
                 Pace::Slow => false,

@@ -148,7 +148,7 @@ async fn download_breaks_if_the_file_ends_and_never_yields_an_error_text_to_dino
     let head = files::request("HEAD", &url, DINO, &[]).await?;
     assert_eq!((head.status, head.header("content-length")), (404, ""));
     // A complete chunked body would end with a chunk of length zero.
-    let received = files::request("GET", &url, DINO, &[]).await.map(|response| response.text()).unwrap_or_default();
+    let received = files::request("GET", &url, DINO, &[]).await.map_or_default(|response| response.text());
     assert_eq!(received, "");
     assert_refused(&files::request("GET", &url, &[], &[]).await?, 404, "no such file");
     Ok(())

@@ -130,7 +130,7 @@ impl World {
 
     /// Returns whether there were any.
     fn execute_relay_effects(&mut self, pid: Pid) -> bool {
-        let effects = self.node_relay(pid).map(|node| node.relay.take_effects()).unwrap_or_default();
+        let effects = self.node_relay(pid).map_or_default(|node| node.relay.take_effects());
         let has_effects = !effects.is_empty();
         for (_, effect) in effects {
             let Some(node) = self.node_relay(pid) else { break };

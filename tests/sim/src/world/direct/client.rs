@@ -178,7 +178,7 @@ impl DirectClient {
     /// The session's state in the room. `None` unless the session can send.
     fn membership(&self) -> Option<Membership> {
         let is_established = self.stream.as_ref()?.is_established;
-        Some(self.session.as_ref()?.membership).filter(|_| is_established)
+        is_established.then_some(self.session.as_ref()?.membership)
     }
 
     fn set_membership(&mut self, membership: Membership) {
@@ -199,7 +199,7 @@ impl DirectClient {
 
     /// Abandons the previous session, and queues its unacknowledged messages again.
     fn bind(&mut self) {
-        let unacknowledged = self.session.take().map(|session| session.unacknowledged).unwrap_or_default();
+        let unacknowledged = self.session.take().map_or_default(|session| session.unacknowledged);
         for token in unacknowledged.into_iter().rev().filter_map(|(token, _)| token) {
             self.outbox.push_front(token);
         }
@@ -232,7 +232,7 @@ impl DirectClient {
         self.set_membership(Membership::CatchingUp(now));
         self.queries += 1;
         let (to, id) = (room(self.plan.site), self.queries);
-        let after = self.screen.ids().last().map(|id| format!("<after>{id}</after>")).unwrap_or_default();
+        let after = self.screen.ids().last().map_or_default(|id| format!("<after>{id}</after>"));
         let set = format!("<set xmlns='{}'><max>{PAGE_SIZE}</max>{after}</set>", ns::RSM);
         let query = format!("<query xmlns='{}' queryid='q{id}'>{set}</query>", ns::MAM);
         self.send(None, format!("<iq type='set' to='{to}' id='q{id}'>{query}</iq>"));
@@ -257,7 +257,7 @@ impl DirectClient {
             };
             let origin_id = message.has_origin_id.then(|| format!("<origin-id xmlns='{}' id='d{token}'/>", ns::SID));
             // These nicks change hands, and can belong to a different user on each site.
-            let mention = self.plan.web.map(|_| format!(" @{}", NICKS[token % NICKS.len()])).unwrap_or_default();
+            let mention = self.plan.web.map_or_default(|_| format!(" @{}", NICKS[token % NICKS.len()]));
             let content = format!("<body>d{token}{mention}</body>{}", origin_id.unwrap_or_default());
             self.send(Some(token), format!("<message type='groupchat' to='{to}' id='d{token}'>{content}</message>"));
         }
@@ -328,7 +328,7 @@ impl DirectClient {
     fn handle_iq(&mut self, iq: &Stanza, now: Micros) {
         if let Some(bind) = iq.content.iter().find(|child| child.name == "bind") {
             self.session = Some(Session {
-                jid: bind.children().iter().next().map(|jid| jid.text()).unwrap_or_default(),
+                jid: bind.children().iter().next().map_or_default(|jid| jid.text()),
                 resumption_id: None,
                 received: None,
                 acknowledged: 0,

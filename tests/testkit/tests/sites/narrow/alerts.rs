@@ -133,7 +133,7 @@ impl Fleet {
         let time = self.alerts.posts.last().map_or(clock, |last| clock.max(UnixMs(last.time.0 + 2)));
         let last_posts = self.alerts.last_posts();
         let previous = last_posts.get(&(site, group));
-        let mut firing = previous.map(|post| post.firing.clone()).unwrap_or_default();
+        let mut firing = previous.map_or_default(|post| post.firing.clone());
         let earlier_labels: BTreeSet<_> = previous.iter().flat_map(|post| post.labels()).collect();
         let mut ended = BTreeMap::new();
         for key in keys {
@@ -184,7 +184,7 @@ impl Fleet {
         self.alerts.posts.push(posted);
         self.alerts.watches[site].on_post(self.network.now);
         self.network.admin(site, Command::Room(room(site), RoomCommand::Post(post))).unwrap();
-        let listed = self.list(site).map(|list| list.labels()).unwrap_or_default();
+        let listed = self.list(site).map_or_default(|list| list.labels());
         if let Some(label) = labels.difference(&listed).next() {
             self.alerts.note(fail("alert not opened", format!("{label} on site {site}")));
         }

@@ -387,7 +387,7 @@ impl Fleet {
     }
 
     pub fn write(&mut self, site: usize, number: usize, file: Option<File>) {
-        let url = file.as_ref().map(File::url).unwrap_or_default();
+        let url = file.as_ref().map_or_default(File::url);
         let body = format!("<body>m{number} {url}</body>{}", self.deliberate.headers_of(number));
         let echoes = self.send(site, "message", &format!("type='groupchat' id='m{number}'"), &body);
         let mut echo = echoes.iter().filter(|echo| number_of(echo.head.id.as_deref()) == Some(number));

@@ -169,7 +169,7 @@ impl RoomFixture {
             body_of(result.get_child("forwarded", "urn:xmpp:forward:0")?.get_child("message", "jabber:client")?)
         });
         let first = fin.split_once("<first").and_then(|(_, rest)| rest.split_once('>')?.1.split_once('<'));
-        Ok((texts.collect(), first.map(|(id, _)| id.to_owned()).unwrap_or_default()))
+        Ok((texts.collect(), first.map_or_default(|(id, _)| id.to_owned())))
     }
 
     /// Pages backwards through the archive, two messages at a time.

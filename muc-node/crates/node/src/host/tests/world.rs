@@ -497,7 +497,7 @@ impl World {
 
     pub fn read(&mut self) -> bool {
         let Some((room, read, after, max)) = self.reads.pop_front() else { return false };
-        let log = self.stored.get(&room).map(|stored| stored.log.as_slice()).unwrap_or_default();
+        let log = self.stored.get(&room).map_or_default(|stored| stored.log.as_slice());
         let rows = log.iter().filter(|row| row.seq > after).take(max).cloned().collect();
         self.call(|host, now| host.handle_read_result(read, Ok(QueryResult::Log(rows)), now));
         true
@@ -529,17 +529,13 @@ impl World {
 
     pub fn log(&self, name: &str) -> &[LogRow] {
         let jid = room(name);
-        self.stored
-            .values()
-            .find(|stored| stored.rows.room.jid == jid)
-            .map(|stored| stored.log.as_slice())
-            .unwrap_or_default()
+        self.stored.values().find(|stored| stored.rows.room.jid == jid).map_or_default(|stored| stored.log.as_slice())
     }
 
     pub fn stored_sessions(&self, name: &str) -> Vec<(String, String)> {
         let jid = room(name);
         let stored = self.stored.values().find(|stored| stored.rows.room.jid == jid);
-        let rows = stored.map(|stored| stored.rows.occupants.as_slice()).unwrap_or_default();
+        let rows = stored.map_or_default(|stored| stored.rows.occupants.as_slice());
         rows.iter().map(|row| (row.nick.to_string(), row.jid.to_string())).collect()
     }
 

@@ -35,7 +35,7 @@ fn is_critical(element: &ChildRef<'_>) -> bool {
 
 /// The children of a message's `<firing/>` or `<resolved/>`.
 fn listed(content: &Content, list: &str) -> Content {
-    content.find(list, NS).map(|list| list.children()).unwrap_or_default()
+    content.find(list, NS).map_or_default(|list| list.children())
 }
 
 /// Whether the first acknowledgement of an urgent message ends its pages for everybody.

@@ -156,7 +156,7 @@ fn render_occupant(view: RoomView<'_>, occupant: &Occupant) -> El {
         (!text.is_empty()).then_some(text)
     };
     let presence = &occupant.presence;
-    let avatar = presence.find("x", ns::VCARD_UPDATE).map(|x| x.children()).unwrap_or_default();
+    let avatar = presence.find("x", ns::VCARD_UPDATE).map_or_default(|x| x.children());
     El::new("member")
         .attr("nick", &*occupant.nick)
         .attr("id", &*occupant.occupant_id)

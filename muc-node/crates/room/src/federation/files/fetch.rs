@@ -120,7 +120,7 @@ impl PeerFeature<'_, Transfers> {
         let get = Lane::ALL.into_iter().find_map(|lane| self.window_mut(peer, lane)?.find(number));
         match (response, get) {
             (Response::Pong(lane), _) if !injected(self.room.hooks.faults().lost_pieces_ignored) => {
-                for get in self.window_mut(peer, lane).map(|window| window.on_pong(number)).unwrap_or_default() {
+                for get in self.window_mut(peer, lane).map_or_default(|window| window.on_pong(number)) {
                     self.send_file_request(peer, Request::Get(get));
                 }
                 self.state.invalidate();

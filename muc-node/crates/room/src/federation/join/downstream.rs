@@ -36,8 +36,7 @@ impl Joins<'_> {
             .iter()
             .find(|occupant| occupant.peer().is_some_and(|from| !self.room.federation.has_uplink_to(from)));
         let first = self.room.occupants.local().find(|it| !self.room.info.conceals(it)).or(downstream_occupant);
-        let content =
-            first.map(|first| render::presence_content(&self.room.info, peer, &first.presence)).unwrap_or_default();
+        let content = first.map_or_default(|first| render::presence_content(&self.room.info, peer, &first.presence));
         let relayed = first.is_some_and(|first| !first.is_local());
         let first = first.map(|first| (first.sessions[0].jid.clone(), first.nick.clone()));
         let full_archive = self.topology().requests_full_archive(peer);

@@ -51,7 +51,7 @@ impl Joins<'_> {
 
     /// If this room needs an upstream room, joins the most preferred configured one that has not failed.
     pub(in crate::federation) fn select_uplink(&mut self) {
-        let failover_after = self.room.info.config().uplink().map(|uplink| uplink.failover_after).unwrap_or_default();
+        let failover_after = self.room.info.config().uplink().map_or_default(|uplink| uplink.failover_after);
         // A fleet's standby is joined only after it has responded to a probe.
         let wanted = |room: &&BareJid| {
             self.room.info.standby() != Some(*room)

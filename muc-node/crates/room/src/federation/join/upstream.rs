@@ -306,7 +306,7 @@ impl JoinSender<'_> {
 
     /// Sends the peer the recent messages, within the limits of the `<history/>` element in its join.
     fn send_history_to_peer(&mut self, peer: &BareJid, stanza: &Stanza) {
-        let limits = stanza.content.find("x", ns::MUC).map(|x| HistoryLimits::parse(&x.children())).unwrap_or_default();
+        let limits = stanza.content.find("x", ns::MUC).map_or_default(|x| HistoryLimits::parse(&x.children()));
         let since = limits.since(self.now.wall).max(self.room.info.history_cutoff(self.now));
         let rows: Vec<_> = self
             .room

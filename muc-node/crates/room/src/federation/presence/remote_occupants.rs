@@ -2,7 +2,7 @@
 
 use jid::{BareJid, Jid, ResourceRef};
 use serde_bytes::ByteBuf;
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use warren_federation::{Fmuc, MucUser, Privileges};
 use warren_model::{LogKind, PeeringState};
 use warren_xmpp::{Content, PresenceType, Stanza, ns};
@@ -94,7 +94,7 @@ impl Presence<'_> {
         };
         if cause == Cause::Banned {
             // Name the banning room, because the ban may be old and the user may be several sites away.
-            let suffix = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+            let suffix = reason.map_or_default(|reason| format!(": {reason}"));
             reason = Some(format!("Banned from {}{suffix}", self.room.info.jid()));
         }
         self.sender().send_exclusion_to_peer(
@@ -211,7 +211,7 @@ impl Presence<'_> {
         self.room.occupants.add(&nick, user, seq, || Occupant {
             nick: nick.clone(),
             role: privileges.role,
-            sessions: smallvec![],
+            sessions: SmallVec::new(),
             home,
             occupant_id,
             presence: presence.clone(),
@@ -223,7 +223,7 @@ impl Presence<'_> {
         self.room.occupants.persist_session(&nick, user, &mut self.room.outbox);
         if let Some(occupant) = self.room.occupants.get(&nick) {
             let variants =
-                self.room.view().presence_variants(&self.room.view().current_presence(occupant), smallvec![]);
+                self.room.view().presence_variants(&self.room.view().current_presence(occupant), SmallVec::new());
             self.room.broadcast(Some(seq), variants);
         }
         self.room.sequence().federate_row(&logged);

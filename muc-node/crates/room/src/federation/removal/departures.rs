@@ -80,7 +80,7 @@ pub fn departure_concerns(rows: &RoomRows, user: &BareJid) -> bool {
 /// The peers of a stored room that have not confirmed the departure of `user`.
 pub fn unconfirmed_departure(rows: &RoomRows, user: &BareJid) -> BTreeSet<BareJid> {
     let departure = Departure::restore(&rows.records).find(|(departed, _)| departed == user);
-    departure.map(|(_, departure)| departure.awaited).unwrap_or_default()
+    departure.map_or_default(|(_, departure)| departure.awaited)
 }
 
 impl Removal<'_> {

@@ -100,7 +100,7 @@ impl Removal<'_> {
         } else if self.sender().record_blocked_user(peer, user) {
             self.sender().send_removal_ignored(peer, wire::user_element(user));
             let reason = reason.as_deref().filter(|reason| !reason.is_empty());
-            let suffix = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+            let suffix = reason.map_or_default(|reason| format!(" ({reason})"));
             let text = match &actor {
                 Some(by) => format!(
                     "{nick} was banned from {peer} by {by}{suffix} but remains here. That room does not receive this user's messages."

@@ -123,7 +123,7 @@ impl RemovalSender<'_> {
             self.forget_bans_of(user);
             return None;
         };
-        let reason = ban.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+        let reason = ban.reason.as_ref().map_or_default(|reason| format!(": {reason}"));
         let text = format!("you are banned at {}, which shares this room{reason}", ban.peer.domain());
         self.query_ban(user);
         Some(text)

@@ -401,10 +401,8 @@ impl Tombstone {
     fn render(self, room: &BareJid, now: UnixMs) -> ByteBuf {
         let stamp = self.stamp.unwrap_or(now);
         let mut element = El::ns("retracted", ns::RETRACT).attr("stamp", stamp.to_string()).attr_opt("id", self.id);
-        let notice = self
-            .moderation
-            .map(|moderation| local_notice(room, &moderation, self.moderator_id.as_deref()))
-            .unwrap_or_default();
+        let notice =
+            self.moderation.map_or_default(|moderation| local_notice(room, &moderation, self.moderator_id.as_deref()));
         if let Some(retract) = notice.find("retract", ns::RETRACT) {
             element = element.raw(retract.children().bytes());
         }

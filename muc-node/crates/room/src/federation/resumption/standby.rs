@@ -78,7 +78,7 @@ impl Resumption<'_> {
         let acked = peering.row().tx_acked;
         let shared_after =
             state.peering(info.shares().source()?).and_then(|peering| peering.gaps.acked_since()).unwrap_or(acked);
-        let remembered_since = resumed.remembers.map(|period| self.now.wall.minus(period)).unwrap_or_default();
+        let remembered_since = resumed.remembers.map_or_default(|period| self.now.wall.minus(period));
 
         // A reloaded room has the ids of its own messages only in the join history.
         let history = self.room.log.history().iter();

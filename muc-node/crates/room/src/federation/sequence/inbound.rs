@@ -188,7 +188,7 @@ impl Sequence<'_> {
     /// Applies a subject from a peer. The newest subject wins, ordered by the time at which it was set and then by the
     /// address of its room. When this room first joins an upstream room, the upstream subject wins (XEP-0289 5.1).
     fn handle_peer_subject(&mut self, peer: &BareJid, from: &Jid, stanza: &Stanza, fmuc: &Fmuc, syncing: bool) {
-        let text = stanza.content.find("subject", ns::CLIENT).map(|child| child.text()).unwrap_or_default();
+        let text = stanza.content.find("subject", ns::CLIENT).map_or_default(|child| child.text());
         // A peer that has no subject ends its response to a join with an empty `<subject/>`. That must not replace this
         // room's subject. Ignore it even if this room is not waiting for a response, because one join can get two
         // responses.

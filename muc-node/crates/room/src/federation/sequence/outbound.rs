@@ -83,7 +83,7 @@ impl Sequence<'_> {
             (Payload::Leave(leave), _) => self.sender().send_leave_to_peer(peer, logged, leave),
             (Payload::Nick(change), _) => self.send_nick_change_to_peer(peer, logged, change),
             (Payload::Role(change), Some(user)) => {
-                let presence = self.room.occupants.get(&row.nick).map(|o| o.presence.clone()).unwrap_or_default();
+                let presence = self.room.occupants.get(&row.nick).map_or_default(|o| o.presence.clone());
                 self.sender().send_presence_to_peer(peer, logged, user, &row.nick, presence.bytes(), Some(change));
             }
             _ => {}

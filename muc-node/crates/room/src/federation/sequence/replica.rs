@@ -418,7 +418,7 @@ fn current_nick_of(occupants: &Occupants, downstream: Option<&BareJid>, user: &J
 fn replica_timeouts(info: &RoomInfo) -> (Duration, Duration) {
     let policy = info.policy();
     let primary = policy.uplink_candidates().next();
-    let timeout = primary.map(|peer| policy.peer_timers(peer).ack_timeout).unwrap_or_default();
+    let timeout = primary.map_or_default(|peer| policy.peer_timers(peer).ack_timeout);
     (timeout, timeout * REFLECTION_TIMEOUT_FACTOR)
 }
 

@@ -18,7 +18,7 @@ pub(crate) const UPLINK_SETTINGS: &[Setting] = &[Setting {
     label: "Room of another site to share this one with (service administrators only; that site learns the occupants' JIDs)",
     kind: Kind::Text(3071),
     controlled_by: ControlledBy::Declaration,
-    get: |config| configured_upstream(config).map(ToString::to_string).unwrap_or_default(),
+    get: |config| configured_upstream(config).map_or_default(ToString::to_string),
     set: |config, value| {
         let room = Some(value.trim()).filter(|room| !room.is_empty());
         let room = room.map(|room| BareJid::new(room).map_err(|_| "not a valid room address")).transpose()?;

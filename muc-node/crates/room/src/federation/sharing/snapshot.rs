@@ -38,8 +38,7 @@ impl Sharing<'_> {
             // The copy's own settings are those of the last offer.
             notes.settings = serialised_settings(self.room.info.config());
         }
-        notes.service_bans =
-            self.room.info.shares().delegation().map(|delegation| delegation.bans.clone()).unwrap_or_default();
+        notes.service_bans = self.room.info.shares().delegation().map_or_default(|delegation| delegation.bans.clone());
         Some(Snapshot { origin: source.original()?.clone(), version: source.version(), notes })
     }
 

@@ -1,7 +1,7 @@
 //! Writes sessions to the store, and restores them when a room is loaded.
 
 use jid::{BareJid, Jid};
-use smallvec::smallvec;
+use smallvec::SmallVec;
 use warren_model::{OccupantRow, Row, Seq};
 use warren_xmpp::{Content, El, ns};
 
@@ -42,7 +42,7 @@ impl Occupants {
         let new_occupant = || Occupant {
             nick: nick.clone(),
             role: row.role,
-            sessions: smallvec![],
+            sessions: SmallVec::new(),
             home: home.clone(),
             occupant_id,
             presence: stored.presence.clone(),

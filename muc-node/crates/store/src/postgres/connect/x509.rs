@@ -32,16 +32,16 @@ impl<'a> Certificate<'a> {
     }
 
     pub fn is_v1(&self) -> bool {
-        let tbs = &self.decoded.tbs_certificate;
-        tbs.version == Version::V1 && tbs.extensions.is_none()
+        let tbs = self.decoded.tbs_certificate();
+        tbs.version() == Version::V1 && tbs.extensions().is_none()
     }
 
     pub fn public_key(&self) -> Result<SubjectPublicKeyInfoDer<'static>, Error> {
-        Ok(self.decoded.tbs_certificate.subject_public_key_info.to_der().map_err(bad_encoding)?.into())
+        Ok(self.decoded.tbs_certificate().subject_public_key_info().to_der().map_err(bad_encoding)?.into())
     }
 
     pub fn check_validity(&self, now: UnixTime) -> Result<(), Error> {
-        let validity = &self.decoded.tbs_certificate.validity;
+        let validity = self.decoded.tbs_certificate().validity();
         if now.as_secs() < validity.not_before.to_unix_duration().as_secs() {
             Err(CertificateError::NotValidYet.into())
         } else if now.as_secs() > validity.not_after.to_unix_duration().as_secs() {
@@ -53,7 +53,7 @@ impl<'a> Certificate<'a> {
 
     /// Whether this certificate's key signed `message` with one of the algorithms.
     pub fn verifies(&self, algorithms: &Algorithms, message: &[u8], signature: &[u8]) -> bool {
-        let info = &self.decoded.tbs_certificate.subject_public_key_info;
+        let info = self.decoded.tbs_certificate().subject_public_key_info();
         let Some(key) = info.subject_public_key.as_bytes() else { return false };
         algorithms.iter().any(|algorithm| {
             is_algorithm(&info.algorithm, &algorithm.public_key_alg_id())
@@ -62,11 +62,12 @@ impl<'a> Certificate<'a> {
     }
 
     pub fn is_signed_by(&self, issuer: &Certificate<'_>, algorithms: &Algorithms) -> bool {
-        let tbs = &self.decoded.tbs_certificate;
-        let named =
-            |algorithm: &_| is_algorithm(&tbs.signature, &SignatureVerificationAlgorithm::signature_alg_id(*algorithm));
-        let Some(signature) = self.decoded.signature.as_bytes() else { return false };
-        tbs.issuer == issuer.decoded.tbs_certificate.subject
+        let tbs = self.decoded.tbs_certificate();
+        let named = |algorithm: &_| {
+            is_algorithm(tbs.signature(), &SignatureVerificationAlgorithm::signature_alg_id(*algorithm))
+        };
+        let Some(signature) = self.decoded.signature().as_bytes() else { return false };
+        tbs.issuer() == issuer.decoded.tbs_certificate().subject()
             && issuer.verifies(&algorithms.iter().copied().filter(named).collect::<Vec<_>>(), self.signed, signature)
     }
 
@@ -75,10 +76,12 @@ impl<'a> Certificate<'a> {
     /// A CA with name constraints or an unknown critical extension does not qualify, because this module does not
     /// evaluate those extensions.
     pub fn may_issue(&self, intermediates: usize) -> bool {
-        let tbs = &self.decoded.tbs_certificate;
-        let (Ok(Some((_, basic))), Ok(usage), Ok(purposes)) =
-            (tbs.get::<BasicConstraints>(), tbs.get::<KeyUsage>(), tbs.get::<ExtendedKeyUsage>())
-        else {
+        let tbs = self.decoded.tbs_certificate();
+        let (Ok(Some((_, basic))), Ok(usage), Ok(purposes)) = (
+            tbs.get_extension::<BasicConstraints>(),
+            tbs.get_extension::<KeyUsage>(),
+            tbs.get_extension::<ExtendedKeyUsage>(),
+        ) else {
             return false;
         };
         let evaluated = [BasicConstraints::OID, KeyUsage::OID, ExtendedKeyUsage::OID];
@@ -87,18 +90,18 @@ impl<'a> Certificate<'a> {
             && usage.is_none_or(|(_, usage)| usage.key_cert_sign())
             && purposes.is_none_or(|(_, purposes)| purposes.0.contains(&SERVER_AUTH))
             && !self.has_name_constraints()
-            && tbs.extensions.iter().flatten().all(|ext| !ext.critical || evaluated.contains(&ext.extn_id))
+            && tbs.extensions().into_iter().flatten().all(|ext| !ext.critical || evaluated.contains(&ext.extn_id))
     }
 
     pub fn has_name_constraints(&self) -> bool {
-        self.decoded.tbs_certificate.extensions.iter().flatten().any(|ext| ext.extn_id == NameConstraints::OID)
+        self.decoded.tbs_certificate().extensions().into_iter().flatten().any(|ext| ext.extn_id == NameConstraints::OID)
     }
 
     /// The names that libpq compares with the host as text. These are the DNS names, and also the common name if the
     /// certificate has no subject alternative name of the same type as the host (IP address or DNS name).
     pub fn text_names(&self, host_is_ip: bool) -> Vec<String> {
-        let tbs = &self.decoded.tbs_certificate;
-        let Ok(alternative) = tbs.get::<SubjectAltName>() else { return Vec::new() };
+        let tbs = self.decoded.tbs_certificate();
+        let Ok(alternative) = tbs.get_extension::<SubjectAltName>() else { return Vec::new() };
         let (mut names, mut has_own_kind) = (Vec::new(), false);
         for name in alternative.into_iter().flat_map(|(_, names)| names.0) {
             match name {
@@ -111,7 +114,7 @@ impl<'a> Certificate<'a> {
             }
         }
         if !has_own_kind {
-            let common = tbs.subject.0.iter().flat_map(|set| set.0.iter()).find(|part| part.oid == COMMON_NAME);
+            let common = tbs.subject().iter().find(|part| part.oid == COMMON_NAME);
             names.extend(common.and_then(|part| str::from_utf8(part.value.value()).ok()).map(str::to_owned));
         }
         names

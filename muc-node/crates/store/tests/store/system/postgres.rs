@@ -334,7 +334,7 @@ fn tls_verification_follows_sslmode() {
     let (_, name) = database();
     let tls = server.tls().unwrap();
     let dsn = |host: &str, mode: &str, root: Option<&std::path::Path>| {
-        let root = root.map(|file| format!("&sslrootcert={}", file.display())).unwrap_or_default();
+        let root = root.map_or_default(|file| format!("&sslrootcert={}", file.display()));
         format!("postgresql://warren@{host}:{}/{name}?sslmode={mode}{root}", server.addr().port())
     };
     let encrypted = |dsn: &str| {

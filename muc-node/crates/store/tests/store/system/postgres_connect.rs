@@ -38,7 +38,7 @@ fn check(dsn: &str, connects: bool) -> String {
     let connect = Duration::from_millis(if connects { 20_000 } else { 1 });
     let error = Postgres::open(dsn, PostgresOptions { connect_timeout: connect, ..PostgresOptions::default() }).err();
     assert_eq!(error.is_none(), connects, "{dsn}: {error:?}");
-    error.map(|error| error.to_string()).unwrap_or_default()
+    error.map_or_default(|error| error.to_string())
 }
 
 #[test]

@@ -63,5 +63,5 @@ fn describe(fields: &Value, title: String) -> String {
 }
 
 fn environment(event: &Value) -> String {
-    event["environment"].as_str().map(|name| format!("environment: {name}")).unwrap_or_default()
+    event["environment"].as_str().map_or_default(|name| format!("environment: {name}"))
 }

@@ -135,7 +135,7 @@ impl Fleet {
 
     pub fn affiliation(&mut self, site: usize, room: &str, user: &str) -> Affiliation {
         let rows = self.stored(site, room).unwrap().affiliations;
-        rows.iter().find(|row| row.jid.as_str() == user).map(|row| row.value).unwrap_or_default()
+        rows.iter().find(|row| row.jid.as_str() == user).map_or_default(|row| row.value)
     }
 
     /// Applies or deletes a FederatedRoom, and waits three seconds.

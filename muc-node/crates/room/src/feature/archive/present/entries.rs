@@ -58,7 +58,7 @@ pub(super) struct Entry {
     /// The key of the id that a correction names, or has named before its removal.
     pub corrects: Option<Key>,
     /// The keys under which the store finds this entry's amendments: that of its stanza id, then those of its client ids.
-    pub keys: SmallVec<[Key; 3]>,
+    pub keys: SmallVec<Key, 3>,
     identity: Identity,
 }
 
@@ -282,7 +282,7 @@ impl Entries {
     fn later_versions(&self, original: &Entry) -> Vec<&Entry> {
         let mut versions = Vec::new();
         let mut positions = BTreeSet::new();
-        let mut keys: SmallVec<[Key; 4]> = original.keys[1..].iter().copied().chain(original.amends).collect();
+        let mut keys: SmallVec<Key, 4> = original.keys[1..].iter().copied().chain(original.amends).collect();
         let mut visited = BTreeSet::new();
         let mut next = 0;
         while let Some(key) = keys.get(next).copied() {
@@ -294,7 +294,7 @@ impl Entries {
                 let earlier = self.earlier(entry).map(Entry::seq);
                 if earlier.is_some_and(|seq| seq == original.seq() || positions.contains(&seq)) {
                     positions.insert(entry.seq());
-                    keys.extend_from_slice(&entry.keys[1..]);
+                    keys.extend(&entry.keys[1..]);
                     versions.push(entry);
                 }
             }

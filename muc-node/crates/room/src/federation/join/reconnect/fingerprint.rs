@@ -46,7 +46,7 @@ fn fingerprint(room: &Room, peer: &BareJid, peering: &Peering) -> Fingerprint {
     }
     let mut hash = Sha256::new();
     for (session, last_id) in sides {
-        let session = session.map(|session| session.to_string()).unwrap_or_default();
+        let session = session.map_or_default(|session| session.to_string());
         for field in [session.as_str(), last_id.as_deref().unwrap_or_default()] {
             hash.update(field);
             hash.update([0]);

@@ -73,7 +73,7 @@ impl Task {
     /// The task for one of the site's own users. It covers more than the `earlier` one whatever the clock shows, and so
     /// has a new id.
     pub fn for_own_user(user: &BareJid, until: UnixMs, earlier: Option<&Self>, now: UnixMs) -> Self {
-        let after_earlier = earlier.map(|earlier| UnixMs(earlier.until.0.saturating_add(1))).unwrap_or_default();
+        let after_earlier = earlier.map_or_default(|earlier| UnixMs(earlier.until.0.saturating_add(1)));
         let mut task = Self::new(user, until.max(after_earlier), None, now);
         task.inherit(earlier);
         task
@@ -149,7 +149,7 @@ fn stored_task(room: &BareJid, records: &[RecordRow], user: &BareJid) -> Option<
 
 /// The responses of a stored room's other sites to the last erasure of `user`. Empty if they were not asked.
 pub fn stored_site_states(rows: &RoomRows, user: &BareJid) -> SiteStates {
-    stored_task(&rows.room.jid, &rows.records, user).map(|task| merge(task.peers.values())).unwrap_or_default()
+    stored_task(&rows.room.jid, &rows.records, user).map_or_default(|task| merge(task.peers.values()))
 }
 
 /// The rows that make a stored room ask its other sites to erase a user, who must be one of the site's own users. Empty
@@ -167,5 +167,5 @@ pub fn request_rows(rows: &RoomRows, erasure: &Erasure, is_known: bool, now: Uni
     task.add_peers(&rows.peerings);
     task.add_history_copies(conversation.history_copies());
     task.forget_user_if_finished();
-    Task::key(room, user, None).map(|key| vec![task.to_row(&key), dispatch::awake_row()]).unwrap_or_default()
+    Task::key(room, user, None).map_or_default(|key| vec![task.to_row(&key), dispatch::awake_row()])
 }

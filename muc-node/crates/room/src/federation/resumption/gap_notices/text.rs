@@ -85,5 +85,5 @@ fn count(gap: Gap) -> String {
 }
 
 fn sent_in(gap: Gap, now: UnixMs) -> String {
-    gap.period.map(|(first, last)| format!(", sent {},", notice::period(first, last, now))).unwrap_or_default()
+    gap.period.map_or_default(|(first, last)| format!(", sent {},", notice::period(first, last, now)))
 }

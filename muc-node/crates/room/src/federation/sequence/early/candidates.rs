@@ -266,7 +266,7 @@ impl SequenceSender<'_> {
 }
 
 pub(super) fn family_of(author: Option<&Jid>, id: &str) -> u64 {
-    let author = author.map(|jid| jid.to_bare().to_string()).unwrap_or_default();
+    let author = author.map_or_default(|jid| jid.to_bare().to_string());
     digest(Some(&format!("{author} {id}")), &Content::empty())
 }
 

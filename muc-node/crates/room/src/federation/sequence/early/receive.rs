@@ -161,7 +161,7 @@ impl Sequence<'_> {
     fn needs_arrival(&self, arrival: &Arrival) -> bool {
         // The turn never comes if the sender's retention has deleted the message.
         let config = self.room.info.site().peers.get(arrival.peer.domain().as_str());
-        let configured = config.map(|config| config.backlog.max_age).unwrap_or_default();
+        let configured = config.map_or_default(|config| config.backlog.max_age);
         if self.room.info.site().expiry_time(self.now.wall).since(arrival.at)
             > configured.max(BacklogLimits::default().max_age)
         {

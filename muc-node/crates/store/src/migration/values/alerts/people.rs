@@ -46,5 +46,5 @@ impl People {
 fn mac(key: &[u8], text: &str) -> Vec<u8> {
     // HMAC accepts a key of any length.
     let mac = Hmac::<Sha256>::new_from_slice(key);
-    mac.map(|mac| mac.chain_update(text).finalize().into_bytes().to_vec()).unwrap_or_default()
+    mac.map_or_default(|mac| mac.chain_update(text).finalize().into_bytes().to_vec())
 }
