@@ -3,13 +3,12 @@
 //   node build.js [DIRECTORY]
 import fs from "node:fs";
 import path from "node:path";
-import { fileURLToPath } from "node:url";
 import zlib from "node:zlib";
 import { build } from "esbuild";
 import { gemoji, nameToEmoji } from "gemoji";
 import { minify } from "terser";
 
-const source = path.dirname(fileURLToPath(import.meta.url));
+const source = import.meta.dirname;
 const output = path.resolve(process.argv[2] ?? path.join(source, "dist"));
 process.chdir(source);
 

@@ -1,9 +1,10 @@
 // The ESLint rules for the repository's JavaScript and TypeScript. tests/scripts/lint-javascript applies them.
 import js from "@eslint/js";
+import { defineConfig } from "eslint/config";
 import hooks from "eslint-plugin-react-hooks";
 import typescript from "typescript-eslint";
 
-export default [
+export default defineConfig(
   js.configs.recommended,
   {
     rules: {
@@ -15,10 +16,13 @@ export default [
       "prefer-const": "error",
     },
   },
-  ...typescript.config({
+  {
     files: ["**/*.ts", "**/*.tsx"],
-    extends: [typescript.configs.strict, hooks.configs["recommended-latest"]],
+    extends: [typescript.configs.strict, hooks.configs.flat.recommended],
     rules: {
+      // These two protect the React Compiler's memoisation and React's concurrent rendering. Preact has neither.
+      "react-hooks/immutability": "off",
+      "react-hooks/refs": "off",
       "no-restricted-syntax": [
         "error",
         {
@@ -27,5 +31,5 @@ export default [
         },
       ],
     },
-  }),
-];
+  },
+);

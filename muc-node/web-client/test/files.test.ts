@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse } from "ltx";
 import { FileWatch, MAX_POLL_INTERVAL_MS, MIN_POLL_INTERVAL_MS } from "../src/state/files";
 import { CACHE_PREFIX } from "../src/state/store";

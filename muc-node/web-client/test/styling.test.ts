@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseStyling, type Styled } from "../src/text/styling";
 
 const shortCodes = new Map([

@@ -1,7 +1,7 @@
 // Compares the window of messages with a model of the room's log.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse } from "ltx";
 import { type History, MAX_WINDOW_MESSAGES } from "../src/state/history";
 import { buildTranscript } from "../src/state/transcript";

@@ -2,7 +2,6 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { fileURLToPath } from "node:url";
 import { inspect } from "./inspect.mjs";
 import { AUTO_FETCH_BYTES, MAX_FILE_BYTES } from "./site.mjs";
 import { device, hq, options, ship, test } from "./world.mjs";
@@ -220,7 +219,7 @@ test("a photograph loses its location before the upload, and nothing else", asyn
     const download = async (/** @type {string} */ url) => [...new Uint8Array(await (await fetch(url)).arrayBuffer())];
     return Buffer.from(await alice.page.evaluate(download, await downloadUrl(alice)));
   };
-  const directory = fileURLToPath(new URL("../photographs", import.meta.url));
+  const directory = path.join(import.meta.dirname, "../photographs");
   for (const name of fs.readdirSync(directory).filter((file) => file.includes("."))) {
     const original = fs.readFileSync(path.join(directory, name));
     const served = await post(path.join(directory, name));

@@ -5,6 +5,9 @@ import { t } from "../text/catalogue";
 import { describe } from "../text/format";
 import { useAction } from "./hooks";
 
+/** Preact's type is a union that ties each `role` to a `type`, and a spread loses that tie. */
+type Attributes = Omit<InputHTMLAttributes, "type" | "role">;
+
 export function Problem({ error }: { error: unknown }) {
   return error ? (
     <p class="problem" role="alert">
@@ -13,7 +16,7 @@ export function Problem({ error }: { error: unknown }) {
   ) : null;
 }
 
-export function Input({ label, ...attributes }: { label: string } & InputHTMLAttributes<HTMLInputElement>) {
+export function Input({ label, ...attributes }: { label: string } & InputHTMLAttributes) {
   return (
     <label>
       {label}
@@ -22,11 +25,7 @@ export function Input({ label, ...attributes }: { label: string } & InputHTMLAtt
   );
 }
 
-export function Radio({
-  label,
-  hint,
-  ...attributes
-}: { label: string; hint: string } & InputHTMLAttributes<HTMLInputElement>) {
+export function Radio({ label, hint, ...attributes }: { label: string; hint: string; type?: "checkbox" } & Attributes) {
   return (
     <label class="check">
       <input type="radio" {...attributes} />
@@ -44,7 +43,7 @@ export function Filter({
   label,
   onChange,
   ...attributes
-}: { label: string; onChange: (text: string) => void } & Omit<InputHTMLAttributes<HTMLInputElement>, "onChange">) {
+}: { label: string; onChange: (text: string) => void } & Omit<Attributes, "onChange">) {
   return (
     <input
       name="filter"

@@ -13,7 +13,7 @@ function fit(field: HTMLTextAreaElement | null) {
   style.minHeight = "";
 }
 
-export function useFittedHeight(ref: RefObject<HTMLTextAreaElement>, text: string) {
+export function useFittedHeight(ref: RefObject<HTMLTextAreaElement | null>, text: string) {
   useLayoutEffect(() => fit(ref.current), [ref, text]);
   useWindowEvent("resize", () => fit(ref.current));
 }

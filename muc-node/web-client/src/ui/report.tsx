@@ -1,5 +1,5 @@
 // The outcome of an action, shown in the place where the user took it.
-import { useEffect } from "preact/hooks";
+import { useEffect, useLayoutEffect } from "preact/hooks";
 import { hasAttention } from "../browser/attention";
 import { t } from "../text/catalogue";
 import { describe } from "../text/format";
@@ -14,7 +14,8 @@ export function Report({ place }: { place: string }) {
   const { client } = useShell();
   const report = client.reports.get(place);
   const isSeen = hasAttention();
-  useEffect(() => () => client.report(undefined, place), [client, place]);
+  // Preact delays the cleanup of `useEffect`, which could then erase a report for the next view of the same place.
+  useLayoutEffect(() => () => client.report(undefined, place), [client, place]);
   useEffect(() => {
     if (!report || !isSeen) return;
     const timer = setTimeout(() => client.report(undefined, place), VISIBLE_MS);

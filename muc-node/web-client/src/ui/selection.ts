@@ -20,8 +20,8 @@ export function moveSelection(event: KeyboardEvent) {
  * A render that moves or removes the focused control of the transcript or of `bar` takes the focus from it. This
  * returns the focus to the control, or else to its message or to the transcript.
  */
-export function useKeptFocus(box: RefObject<HTMLElement>, bar: RefObject<HTMLElement>) {
-  const focused = useRef<{ control: HTMLElement; message: HTMLElement | null }>();
+export function useKeptFocus(box: RefObject<HTMLElement | null>, bar: RefObject<HTMLElement | null>) {
+  const focused = useRef<{ control: HTMLElement; message: HTMLElement | null }>(undefined);
   // A new listener in each render would be absent while the render's effects move the focus.
   const remember = useCallback(
     ({ target }: Event) => {

@@ -57,7 +57,7 @@ function Timeline({ room, linked, onIntent }: Props) {
   const barRef = useRef<HTMLDivElement>(null);
   useKeptFocus(ref, barRef);
   const { messages, atStart, following } = room.history;
-  const lastRows = useRef<Row[]>();
+  const lastRows = useRef<Row[]>(undefined);
   const rows = useMemo(() => (lastRows.current = arrange(messages, lastRows.current)), [messages]);
   const linkedId = linked && (room.history.find(linked)?.id ?? scroller.linked);
   return (

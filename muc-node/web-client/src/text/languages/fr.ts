@@ -327,7 +327,7 @@ export default {
   addCaption: "Ajouter une légende",
   removeFile: (name) => `Retirer ${name}`,
   filesLost: (names) =>
-    `Fichiers retirés par le rechargement de la page : ${names}. Joignez de nouveau ce que vous voulez envoyer.`,
+    `Fichiers retirés par le rechargement de la page\u00A0: ${names}. Joignez de nouveau ce que vous voulez envoyer.`,
   fileEmpty: (name) => `Impossible d’envoyer « ${name} » : c’est un fichier vide ou un dossier.`,
   fileTooLarge: (name, limit) => `« ${name} » est trop volumineux. Ce site accepte les fichiers jusqu’à ${limit}.`,
   tooManyFiles: (limit) => `Vous pouvez joindre au plus ${limit} fichiers à la fois.`,

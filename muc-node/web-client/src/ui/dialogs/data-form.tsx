@@ -82,7 +82,7 @@ export function Control({
           name={name}
           required={required}
           value={first}
-          {...(type === "text-private" && { type: "password", autocomplete: "new-password" })}
+          {...(type === "text-private" ? { type: "password", autocomplete: "new-password" } : { type: "text" })}
           onInput={(event) => onChange([event.currentTarget.value])}
         />
       );
