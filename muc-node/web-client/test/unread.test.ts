@@ -27,7 +27,7 @@ test("reading a part lowers the count, and never moves the position backwards", 
 test("only the mentions that the position has passed unseen become exceptions to it", async () => {
   const { inbox, unread } = (await withUnread()).room;
   unread.markReadUpTo("3");
-  assert.deepEqual([[...inbox.unseen.keys()], inbox.count], [["2"], 2]);
+  assert.deepEqual([[...inbox.unseen], inbox.count], [["2"], 2]);
 });
 
 test("a count during which the user reads on is discarded", async () => {

@@ -17,7 +17,7 @@ export interface Item extends InboxItem {
 }
 
 export class Inbox {
-  unseen: ReadState["unseen"] = new Map();
+  unseen: ReadState["unseen"] = new Set();
   seen: ReadState["seen"] = new Set();
   /** The number of unread mentions that exceed the limit of the list. */
   unlisted = 0;
@@ -41,12 +41,12 @@ export class Inbox {
 
   /** The ids that a count must check. */
   get known() {
-    return [...new Set([...this.#items.map(({ id }) => id), ...this.unseen.keys()])].slice(0, MAX_MARKS + 1);
+    return [...new Set([...this.#items.map(({ id }) => id), ...this.unseen])].slice(0, MAX_MARKS + 1);
   }
 
   /** The form for the offline cache, which holds no text. */
   get snapshot(): InboxItem[] {
-    return this.pending.map(({ id, at, urgent, version }) => ({ id, at, urgent, version, read: false }));
+    return this.pending.map(({ id, at, urgent }) => ({ id, at, urgent, read: false }));
   }
 
   has(id?: string) {
@@ -78,7 +78,7 @@ export class Inbox {
       amended.entry = amend(amended.entry, entry);
     } else if (this.room.notifier.weigh(entry) === "mention" && !this.#find(id)) {
       const message = kind === "text" || !this.room.occupancy.archived ? toMessage(entry) : undefined;
-      this.#items.push({ id, at, urgent: isUrgentMessage(entry), version: "", read: false, entry: message });
+      this.#items.push({ id, at, urgent: isUrgentMessage(entry), read: false, entry: message });
       this.#prune();
     }
     if (kind !== "retraction" && kind !== "correction") return false;
@@ -119,8 +119,8 @@ export class Inbox {
 
   /** Takes the marks of `stored`, and keeps the changes that this device has made since `base`. */
   merge(base: ReadState, stored: ReadState) {
-    const kept = [...stored.unseen].filter(([id]) => this.unseen.has(id) || !base.unseen.has(id));
-    this.unseen = new Map([...kept, ...[...this.unseen].filter(([id]) => !base.unseen.has(id))]);
+    const kept = [...stored.unseen].filter((id) => this.unseen.has(id) || !base.unseen.has(id));
+    this.unseen = new Set([...kept, ...[...this.unseen].filter((id) => !base.unseen.has(id))]);
     this.seen = new Set([...stored.seen, ...[...this.seen].filter((id) => !base.seen.has(id))]);
     for (const id of this.seen) this.unseen.delete(id);
   }
@@ -131,7 +131,7 @@ export class Inbox {
     // Without an archive, no other device could open the messages.
     if (!this.room.occupancy.archived) return;
     const isPassed = (id: string) => !ids || ids.includes(id);
-    for (const { id, version } of this.pending) if (isPassed(id)) this.unseen.set(id, version);
+    for (const { id } of this.pending) if (isPassed(id)) this.unseen.add(id);
     for (const item of this.#items) item.read ||= isPassed(item.id);
     for (const id of this.seen) if (isPassed(id)) this.seen.delete(id);
   }

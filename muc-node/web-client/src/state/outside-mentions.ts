@@ -56,7 +56,7 @@ export class OutsideMentions {
   /** Takes the stored state of a room. Only a room that the user has never read has a state without a position. */
   adopt(room: string, { position, unseen }: ReadState) {
     const known = this.#of(room);
-    const stored = position ? [] : [...unseen.keys()].map((id) => known.find((it) => it.id === id) ?? { room, id });
+    const stored = position ? [] : [...unseen].map((id) => known.find((it) => it.id === id) ?? { room, id });
     this.all = [...this.all.filter((mention) => mention.room !== room), ...stored];
     for (const mention of stored) if (!mention.entry) void this.refresh(mention);
     this.context.changed();
@@ -95,7 +95,7 @@ export class OutsideMentions {
 
   #publish(room: string) {
     const { link } = this.context;
-    const unseen = new Map(this.#of(room).map(({ id }) => [id, ""]));
+    const unseen = new Set(this.#of(room).map(({ id }) => id));
     const request =
       unseen.size > 0
         ? publishReadState(link, room, { ...parseReadState(), unseen })

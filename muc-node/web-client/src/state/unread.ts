@@ -104,7 +104,7 @@ export class Unread {
 
   get #state(): ReadState {
     const { unseen, seen } = this.room.inbox;
-    return { position: this.position, rewound: this.#rewound, unseen: new Map(unseen), seen: new Set(seen) };
+    return { position: this.position, rewound: this.#rewound, unseen: new Set(unseen), seen: new Set(seen) };
   }
 
   /** Whether the position is known to be at or after an entry. */

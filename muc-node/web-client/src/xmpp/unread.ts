@@ -9,8 +9,8 @@ export interface ReadState {
   position: string;
   /** The user has moved the position backwards on purpose. */
   rewound: boolean;
-  /** Messages up to the position that have not been on the screen, each with its newest correction or "". */
-  unseen: Map<string, string>;
+  /** Messages up to the position that have not been on the screen. */
+  unseen: Set<string>;
   /** Messages after the position that have been on the screen. */
   seen: Set<string>;
 }
@@ -21,7 +21,7 @@ export function parseReadState(item?: Element): ReadState {
   return {
     position: attr(displayed?.getChild("stanza-id"), "id"),
     rewound: isTrue(attr(inbox, "rewound")),
-    unseen: new Map(inbox?.getChildren("unseen").map((mark) => [attr(mark, "id"), attr(mark, "version")])),
+    unseen: new Set(inbox?.getChildren("unseen").map((mark) => attr(mark, "id"))),
     seen: new Set(inbox?.getChildren("seen").map((mark) => attr(mark, "id"))),
   };
 }
@@ -32,10 +32,7 @@ const keyOf = ({ position, rewound, unseen, seen }: ReadState) =>
 export const isSameState = (a: ReadState, b: ReadState) => keyOf(a) === keyOf(b);
 
 export function publishReadState(link: Link, room: string, { position, rewound, unseen, seen }: ReadState) {
-  const marks = [
-    ...[...unseen].map(([id, version]) => xml("unseen", { id, version: version || undefined })),
-    ...[...seen].map((id) => xml("seen", { id })),
-  ];
+  const marks = [...[...unseen].map((id) => xml("unseen", { id })), ...[...seen].map((id) => xml("seen", { id }))];
   const displayed = xml(
     "displayed",
     { xmlns: ns.DISPLAYED },
@@ -50,8 +47,6 @@ export interface InboxItem {
   id: string;
   at: number;
   urgent: boolean;
-  /** The id of the newest correction, or "". */
-  version: string;
   /** The read position has passed the message. */
   read: boolean;
 }
@@ -87,7 +82,6 @@ export async function countUnread(link: Link, room: string, { after, words, know
       id: attr(item, "id"),
       at: Date.parse(attr(item, "stamp")),
       urgent: isTrue(attr(item, "urgent")),
-      version: attr(item, "version"),
       read: isTrue(attr(item, "read")),
     })),
   };
