@@ -81,7 +81,7 @@ export class Notifier {
     await alerts.load();
     const row = alerts.listing.rows.find((it) => alerts.awaitsUser(it) && !listing.rows.some(({ id }) => id === it.id));
     if (row || alerts.listing.paging > listing.paging) {
-      const item: Item = { id: row?.message ?? "", at: 0, urgent: true, version: "", read: false };
+      const item: Item = { id: row?.message ?? "", at: 0, urgent: true, read: false };
       if (item.id) await inbox.load([item]);
       if (item.entry) this.announce({ ...item.entry, urgent: true });
       else context.alert({ room, message: row?.message, title, text: t.urgent, urgent: true });
