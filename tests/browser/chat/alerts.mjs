@@ -114,7 +114,9 @@ test("an alert stays in the inbox until it is acknowledged, and a silenced one i
   await type(ann, "ArrowDown", "Tab", "Tab", "Enter");
   await ann.waitFor("dialog", "cannot be undone");
   await inspect(ann, "alerts-close");
-  await type(ann, "Tab", "Enter");
+  await type(ann, "Tab", "Tab");
+  assert.deepEqual(await ann.texts("dialog :focus"), ["Close the alert"]);
+  await type(ann, "Enter");
   await ann.waitFor(".inbox", "You are up to date");
   await bob.waitFor("article .alert[data-state=closed]", "ann");
   await bob.waitForNo(".panel");
@@ -134,6 +136,13 @@ test("a card shows the present state of its whole group, also for warnings", asy
   await waitForCount(ann, ".panel .alert", 16);
   await ann.press(".panel .acknowledge:not(.primary)");
   await ann.waitFor("article .counts [data-state=paging]", "14");
+  hq.web.cut();
+  await ann.waitFor(".banner.offline");
+  await ann.write("I am looking into it");
+  await ann.waitFor(".pending", "I am looking into it");
+  assert.deepEqual(await ann.texts(".acknowledge:disabled"), [], "an unsent message does not block an acknowledgement");
+  hq.web.restore();
+  await ann.waitForNo(".pending");
   await inspect(ann, "alerts-15-room");
   await ann.chord("Control", "i");
   await inspect(ann, "alerts-15-inbox");

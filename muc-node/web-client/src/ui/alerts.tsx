@@ -66,7 +66,8 @@ function Buttons({ list, row, tabIndex }: ButtonsProps) {
       </FormDialog>,
     );
   const isWaiting = room?.outbox.items.some(
-    ({ draft, held }) => !held && (draft.mark?.scopes.join() === scopes.join() || draft.reaction?.id === message),
+    ({ draft, held }) =>
+      !held && (draft.reaction ? draft.reaction.id === message : draft.mark?.scopes.join() === scopes.join()),
   );
   const isPaging = row ? row.state === "paging" : paging > 0;
   const mayAcknowledge = row ? !(row.urgent && row.author === room?.nick) : isOwn || paging + quiet > 0;
