@@ -62,11 +62,11 @@ fn issue(host: &str, existing_ca: Option<(String, String)>, today: Date) -> Resu
     let (ca_cert, ca_key) = if let Some((cert, key)) = existing_ca {
         (cert, KeyPair::from_pem(&key)?)
     } else {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         (ca.self_signed(&key)?.pem(), key)
     };
     let ca_key_text = ca_key.serialize_pem();
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let mut leaf = params(host, VALIDITY_AND_RENEWAL_DAYS.0, today)?;
     leaf.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     let cert = leaf.signed_by(&key, &Issuer::new(ca, ca_key))?;
@@ -80,7 +80,7 @@ pub(crate) fn self_signed(name: &str, other_name: &str) -> Result<(String, Strin
     let today = Timestamp::now().to_zoned(TimeZone::UTC).date();
     let mut params = params(name, VALIDITY_AND_RENEWAL_DAYS.0, today)?;
     params.subject_alt_names.push(SanType::DnsName(other_name.try_into()?));
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     Ok((params.self_signed(&key)?.pem(), key.serialize_pem()))
 }
 

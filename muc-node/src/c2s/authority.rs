@@ -288,7 +288,7 @@ mod tests {
 
     #[test]
     fn ca_vouches_only_for_the_names_of_its_site() {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         for own in [names(&["ship.example", "192.0.2.2"]), names(&["ship.example"])] {
             let authority = Authority::generate(&own, TODAY).unwrap();
             let accepts =
@@ -313,7 +313,7 @@ mod tests {
     fn every_node_renews_to_the_same_certificate_long_before_the_expiry() {
         let own = names(&["ship.example", "2001:db8::1"]);
         let authority = Authority::generate(&own, TODAY).unwrap();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let first = authority.issue(&own, &key, TODAY).unwrap();
         let directory = tempfile::tempdir().unwrap();
         fs::write(directory.path().join(KEY_FILE), authority.key_pem()).unwrap();

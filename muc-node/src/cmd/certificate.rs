@@ -47,7 +47,11 @@ pub(super) struct Issued {
 impl Issued {
     /// `names` starts with the domain of the site's users.
     pub fn generate(names: &[String]) -> anyhow::Result<Self> {
-        Self::by(Authority::generate(names, authority::today())?, KeyPair::generate()?, names)
+        Self::by(
+            Authority::generate(names, authority::today())?,
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?,
+            names,
+        )
     }
 
     fn by(authority: Authority, key: KeyPair, names: &[String]) -> anyhow::Result<Self> {

@@ -44,7 +44,7 @@ impl Pki {
     /// Fails if `dir` cannot be written.
     pub fn new(dir: &Path) -> Result<Self> {
         std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let mut params = CertificateParams::default();
         params.distinguished_name = DistinguishedName::new();
         params.distinguished_name.push(DnType::CommonName, "warren test cluster");
@@ -58,7 +58,7 @@ impl Pki {
         let server = pki.issue(names, "kube-apiserver", None, ExtendedKeyUsagePurpose::ServerAuth)?;
         pki.write("apiserver.crt", &server.certificate)?;
         pki.write("apiserver.key", &server.key)?;
-        let accounts = KeyPair::generate()?;
+        let accounts = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         pki.write("sa.key", &accounts.serialize_pem())?;
         pki.write("sa.pub", &accounts.public_key_pem())?;
         Ok(pki)
@@ -89,7 +89,7 @@ impl Pki {
         organisation: Option<&str>,
         usage: ExtendedKeyUsagePurpose,
     ) -> Result<Identity> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let mut params = CertificateParams::new(names)?;
         params.distinguished_name = DistinguishedName::new();
         params.distinguished_name.push(DnType::CommonName, common_name);

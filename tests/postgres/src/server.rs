@@ -414,7 +414,7 @@ fn reserve_port() -> Result<(OwnedFd, u16)> {
 /// Writes a CA, a server certificate signed by it, and an unrelated CA.
 fn certificates(dir: &Path) -> Result<Tls> {
     let create_ca = |name: &str| -> Result<(PathBuf, Issuer<'static, KeyPair>)> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, name);
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
@@ -424,7 +424,7 @@ fn certificates(dir: &Path) -> Result<Tls> {
     };
     let (root, issuer) = create_ca("root.crt")?;
     let (unrelated_root, _) = create_ca("stranger.crt")?;
-    let key = KeyPair::generate()?;
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
     let params = CertificateParams::new(vec!["localhost".to_owned()])?;
     fs::write(dir.join("server.crt"), params.signed_by(&key, &issuer)?.pem())?;
     let file = dir.join("server.key");

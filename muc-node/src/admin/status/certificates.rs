@@ -205,7 +205,10 @@ mod tests {
 
     /// Installs a self-signed certificate for `name` that is valid from 1 January 2030 until `until` in that year.
     fn install(dir: &Path, name: &str, until: (u8, u8)) -> Files {
-        let (mut params, key) = (CertificateParams::new([name.to_owned()]).unwrap(), KeyPair::generate().unwrap());
+        let (mut params, key) = (
+            CertificateParams::new([name.to_owned()]).unwrap(),
+            KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+        );
         (params.not_before, params.not_after) = (date_time_ymd(2030, 1, 1), date_time_ymd(2030, until.0, until.1));
         for (file, pem) in [("crt", params.self_signed(&key).unwrap().pem()), ("key", key.serialize_pem())] {
             replace(&dir.join(file), &pem);
@@ -262,7 +265,10 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let mut watcher = Watcher::new(Purpose::S2s, install(dir.path(), "rooms.lit", (12, 1)));
         let before = watcher.poll().summary();
-        replace(&dir.path().join("key"), &KeyPair::generate().unwrap().serialize_pem());
+        replace(
+            &dir.path().join("key"),
+            &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().serialize_pem(),
+        );
         assert_eq!(reasons(&mut watcher, "2030-02-01"), [Reason::CertificateReloadFailed]);
         assert!(before.is_some() && watcher.poll().summary() == before);
         install(dir.path(), "rooms.lit", (12, 2));

@@ -58,7 +58,7 @@ struct Identity {
 
 impl Identity {
     fn generate(domain: &str) -> anyhow::Result<Self> {
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = CertificateParams::new([domain.to_owned()])?.self_signed(&key)?;
         let pin = HEXLOWER.encode(&Sha256::digest(key.subject_public_key_info()));
         Ok(Self { pem: certificate.pem() + &key.serialize_pem(), pin })

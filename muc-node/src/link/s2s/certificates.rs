@@ -99,12 +99,13 @@ impl Certificates {
 
     /// Generates a self-signed certificate for the listener of a node that has none. It only enables encryption.
     pub fn generate(roots: RootCertStore) -> anyhow::Result<Self> {
-        let generated = rcgen::generate_simple_self_signed(Vec::new())?;
-        let key = PrivateKeyDer::Pkcs8(generated.signing_key.serialize_der().into());
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
+        let certificate = rcgen::CertificateParams::default().self_signed(&key)?;
+        let key = PrivateKeyDer::Pkcs8(key.serialize_der().into());
         Ok(Self::None(Arc::new(Tls {
             client: client(provider())?.with_no_client_auth().into(),
             small_client: client(small_provider())?.with_no_client_auth().into(),
-            server: server(vec![generated.cert.der().clone()], key)?,
+            server: server(vec![certificate.into()], key)?,
             compact_sessions: session_cache(),
             roots,
         })))

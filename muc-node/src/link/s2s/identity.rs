@@ -96,7 +96,7 @@ mod tests {
             let permitted_subtrees = vec![GeneralSubtree::DnsName("own.lit".to_owned())];
             params.name_constraints =
                 constrained[n].then_some(rcgen::NameConstraints { permitted_subtrees, excluded_subtrees: Vec::new() });
-            (params, KeyPair::generate().unwrap())
+            (params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap())
         };
         let ((root, root_key), (middle, middle_key)) = (authority(0), authority(1));
         let mut roots = RootCertStore::empty();
@@ -104,7 +104,12 @@ mod tests {
         let second = middle.signed_by(&middle_key, &Issuer::new(root, root_key)).unwrap();
         let mut leaf = CertificateParams::default();
         leaf.subject_alt_names = vec![name];
-        let leaf = leaf.signed_by(&KeyPair::generate().unwrap(), &Issuer::new(middle, middle_key)).unwrap();
+        let leaf = leaf
+            .signed_by(
+                &KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+                &Issuer::new(middle, middle_key),
+            )
+            .unwrap();
         (roots, [leaf.into(), second.into()])
     }
 

@@ -192,7 +192,7 @@ async fn https_listener_serves_discovery_for_the_users_domain() {
 async fn plain_request_to_the_https_port_is_redirected_and_hsts_ends_before_the_certificate() {
     let dir = tempfile::tempdir().unwrap();
     let https = Port::reserve().unwrap();
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let mut params = rcgen::CertificateParams::new(["example.test".to_owned()]).unwrap();
     params.not_after = (SystemTime::now() + Duration::from_hours(10 * 24)).into();
     let certificate = params.self_signed(&key).unwrap().pem();

@@ -12,12 +12,18 @@ impl Authority {
     pub fn new() -> Self {
         let mut params = rcgen::CertificateParams::default();
         params.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
-        Self(rcgen::CertifiedIssuer::self_signed(params, rcgen::KeyPair::generate().unwrap()).unwrap())
+        Self(
+            rcgen::CertifiedIssuer::self_signed(
+                params,
+                rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(),
+            )
+            .unwrap(),
+        )
     }
 
     /// Writes a certificate for `host`, its key and the CA certificate into `dir`.
     pub fn write(&self, dir: &Path, host: &str) -> Files {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let params = rcgen::CertificateParams::new(vec![host.to_owned()]).unwrap();
         let cert = params.signed_by(&key, &self.0).unwrap();
         let write = |name: &str, text: String| {

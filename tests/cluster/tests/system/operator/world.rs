@@ -141,8 +141,8 @@ impl World {
     pub async fn node_with_tls(&self, name: &str, control: SocketAddr) -> Result<Process> {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate()?)?;
-        let key = KeyPair::generate()?;
+        let ca = CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let host = format!("chat-control.{}.svc", self.name());
         let cert = CertificateParams::new(vec![host])?.signed_by(&key, &ca)?;
         let texts = [("tls.crt", cert.pem()), ("tls.key", key.serialize_pem()), ("ca.crt", ca.pem())];
