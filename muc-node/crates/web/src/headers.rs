@@ -106,20 +106,4 @@ mod tests {
         assert_eq!(client("203.0.113.9, unknown", "10.0.0.1"), "10.0.0.1");
         assert_eq!(client("", "10.0.0.1"), "10.0.0.1");
     }
-
-    #[test]
-    fn range_selects_a_part_is_unsatisfiable_or_is_ignored() {
-        let cases = [
-            ("bytes=2-4", Some(2..5)),
-            ("bytes=7-99", Some(7..10)),
-            ("bytes=-3", Some(7..10)),
-            ("bytes=10-", Some(0..0)),
-            ("bytes=4-2", Some(0..0)),
-            ("bytes=0-1,5-6", None),
-            ("lines=1-2", None),
-        ];
-        for (header, expected) in cases {
-            assert_eq!(byte_range(header, 10), expected, "{header}");
-        }
-    }
 }

@@ -149,7 +149,7 @@ mod tests {
     #[test]
     fn cookie_is_found_by_its_whole_name() {
         let header = "warren-session-5281=b; x-warren-session=é;warren-session=a=1";
-        let headers = HeaderMap::from_iter([(COOKIE, header.parse().unwrap())]);
+        let headers = HeaderMap::from_iter([(COOKIE, header.as_bytes().try_into().unwrap())]);
         let url = PublicUrl::parse("http://localhost").unwrap();
         assert_eq!(url.cookie(&headers, "session").as_deref(), Some("a=1"));
         assert_eq!(url.cookie(&headers, "login"), None);

@@ -148,6 +148,7 @@ async fn file_is_served_whole_and_in_ranges() -> Result<()> {
         ("599990-", 599_990, 599_999),
         ("-5", 599_995, 599_999),
         ("7-18446744073709551615", 7, 599_999),
+        ("-700000", 0, 599_999),
     ] {
         let response = part(range, etag).await?;
         assert_eq!(
@@ -156,11 +157,11 @@ async fn file_is_served_whole_and_in_ranges() -> Result<()> {
         );
         assert!(response.body == content[first..=last], "{range}");
     }
-    for range in ["600000-", "9-1"] {
+    for range in ["600000-", "9-1", "-0"] {
         let response = part(range, etag).await?;
         assert_eq!((response.status, response.header("content-range")), (416, "bytes */600000"));
     }
-    for (range, etag) in [("-0", etag), ("-700000", etag), ("0-1,5-6", etag), ("0-1", "\"other\"")] {
+    for (range, etag) in [("0-1,5-6", etag), ("0-1", "\"other\"")] {
         let response = part(range, etag).await?;
         assert_eq!((response.status, response.body.len()), (200, content.len()), "{range}");
     }

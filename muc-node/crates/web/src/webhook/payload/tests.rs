@@ -322,9 +322,10 @@ fn joined_parts_keep_their_code_blocks_and_quotations() {
 fn fields_of_a_message_are_limited_and_other_fields_are_not() {
     let many = vec![0; 20_001];
     assert_lines(&json!({"text": "hi", "other": many}), &["hi"]);
-    let nested = json!({"$serde_json::private::RawValue": json!(many).to_string()});
-    for body in [json!({"blocks": many}), json!({"blocks": nested}), json!({"text": "x".repeat(2 << 20)})] {
-        assert_eq!(to_text(JSON, body.to_string().as_bytes()).err(), Some(Error::TooComplex));
+    // The parser refuses this key itself, but only if it has no escapes.
+    let nested = format!(r#"{{"blocks":{{"\u0024serde_json::private::RawValue":"{}"}}}}"#, json!(many));
+    for body in [json!({"blocks": many}).to_string(), nested, json!({"text": "x".repeat(2 << 20)}).to_string()] {
+        assert_eq!(to_text(JSON, body.as_bytes()).err(), Some(Error::TooComplex));
     }
     let deep = format!(r#"{{"blocks":{}{}}}"#, "[".repeat(10_000), "]".repeat(10_000));
     assert!(matches!(to_text(JSON, deep.as_bytes()), Err(Error::InvalidJson(_))));
