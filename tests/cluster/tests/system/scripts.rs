@@ -18,8 +18,8 @@ fn image_runs_a_program_whose_library_is_outside_lib() {
     let output = shell(
         r#"mkdir -p usr/lib/own archive root
         echo 'int status(void) { return 0; }' | cc -shared -xc - -o usr/lib/own/libown.so
-        echo 'int status(void); int main(void) { return status(); }' | cc -xc - -Lusr/lib/own -lown -Wl,-rpath,$PWD/usr/lib/own
-        "$repo/images/rootfs" ./a.out files
+        echo 'int status(void); int main(void) { return status(); }' | cc -xc - -Lusr/lib/own -lown
+        LD_LIBRARY_PATH=$PWD/usr/lib/own "$repo/images/rootfs" ./a.out files
         "$repo/images/pack" files localhost/a:1 a.tar /usr/bin/a.out
         tar -xf a.tar -C archive
         cd archive
