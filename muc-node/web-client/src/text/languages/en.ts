@@ -352,7 +352,7 @@ const texts = {
   atLeast: (amount: string) => `at least ${amount}`,
   usedToday: (used: string) => `${used} today`,
   usedOfBudget: (used: string, budget: string) => `${used} of ${budget} today`,
-  budgetSpent: "Today’s data budget is used up. Files wait until tomorrow, and messages still arrive.",
+  budgetSpent: "Today's data budget is used up. Files wait until tomorrow, and messages still arrive.",
   findSite: "Find a site",
   deliveryStates: {
     missing: "Missing",
@@ -426,7 +426,7 @@ const texts = {
   tookOver: (person: string) => `${person} went on call`,
   handedOver: (author: string, person: string) => `${author} put ${person} on call`,
   endedOnCall: (author: string) => `${author} put nobody on call`,
-  nobodyPageable: "Nobody can be paged for this room’s alerts.",
+  nobodyPageable: "Nobody can be paged for this room's alerts.",
   youAreNotPageable: "You are on call, but cannot be paged.",
   notPageable: (person: string) => `${person} is on call, but cannot be paged. Alerts page the whole room.`,
   setUpPages: "Set up your phone",
