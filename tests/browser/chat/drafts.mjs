@@ -1,5 +1,6 @@
 // Typed work survives a change of rooms and a reload, with the keyboard alone and on a phone.
 import assert from "node:assert/strict";
+import path from "node:path";
 import { inspect } from "./inspect.mjs";
 import { until } from "./site.mjs";
 import { bot, device, options, PHONE, ship, test } from "./world.mjs";
@@ -12,7 +13,7 @@ import { bot, device, options, PHONE, ship, test } from "./world.mjs";
  * @property {(name: string) => Promise<void>} goTo Opens a room of the list.
  */
 
-const PICTURE = `${import.meta.dirname}/../photographs/photo.png`;
+const PICTURE = path.join(import.meta.dirname, "../photographs/photo.png");
 const MAX_KEY_PRESSES = 60;
 
 /** @type {(user: User) => Hands} */
