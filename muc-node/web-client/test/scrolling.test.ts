@@ -18,3 +18,17 @@ test("the transcript keeps following when it grows, but not when the user scroll
   assert.equal(followsAfter({ scrollTop: 530 }), false);
   assert.equal(followsAfter({ clientHeight: 470, scrollTop: 300 }), false);
 });
+
+test("a room opens at its first unread message, although the box is resized before the divider is drawn", async () => {
+  const unread = { opensAtFirst: true, first: { id: "1" } };
+  const room = { history: { following: true }, occupancy: {}, unread, context: { changed() {} } } as Room;
+  let divider: object | null = null;
+  const size = { scrollHeight: 5000, clientHeight: 400, scrollTop: 0 };
+  const box = { ...size, querySelector: () => divider, querySelectorAll: () => [] } as unknown as HTMLElement;
+  const scroller = new Scroller(room);
+  await scroller.open();
+  scroller.onLayout(box);
+  divider = { offsetTop: 1100 };
+  scroller.onRender(box);
+  assert.deepEqual([box.scrollTop, room.history.following], [1000, false]);
+});

@@ -49,6 +49,8 @@ export class Scroller {
   #movesDivider = true;
   /** The selector of the element to scroll to after the next render. */
   #target = "";
+  /** `#target` after that render. It waits here while the transcript is hidden. */
+  #drawnTarget = "";
   #focusesTarget = false;
   /** A visible message, which keeps its place on the screen when the content above it changes. */
   #anchor?: { element: HTMLElement; top: number };
@@ -144,6 +146,8 @@ export class Scroller {
 
   onRender(box: HTMLElement) {
     this.#showsEnd = this.room.history.atEnd;
+    if (this.#target) this.#drawnTarget = this.#target;
+    this.#target = "";
     this.onLayout(box);
   }
 
@@ -153,7 +157,7 @@ export class Scroller {
     if (box.clientHeight === 0) return;
     const { history, context } = this.room;
     const { following } = history;
-    const target = this.#target && box.querySelector<HTMLElement>(this.#target);
+    const target = this.#drawnTarget && box.querySelector<HTMLElement>(this.#drawnTarget);
     // The browser itself scrolls up when the box grows, as it does when sending shrinks the message box.
     const growth = Math.max(0, box.clientHeight - this.#height);
     // The user can have scrolled although the event has not arrived yet.
@@ -170,7 +174,7 @@ export class Scroller {
     } else if (this.#anchor?.element.isConnected && this.#anchor.element.offsetTop !== this.#anchor.top) {
       box.scrollTop = this.#scrollTop + scrolled + this.#anchor.element.offsetTop - this.#anchor.top;
     }
-    this.#target = "";
+    this.#drawnTarget = "";
     this.#settle(box, scrolled);
     if (following !== history.following) context.changed();
   }
@@ -187,7 +191,7 @@ export class Scroller {
     this.#anchor = element && { element, top: element.offsetTop };
     this.#scrollTop = box.scrollTop;
     this.#height = box.clientHeight;
-    if (!this.opened || this.#target || state !== "ready") return;
+    if (!this.opened || this.#target || this.#drawnTarget || state !== "ready") return;
 
     if (this.#showsEnd && history.atEnd && distanceToBottom(box) < BOTTOM_DISTANCE_PX) history.following = true;
     this.#read(box, scrolled);
