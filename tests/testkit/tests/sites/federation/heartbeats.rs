@@ -5,9 +5,10 @@ mod ringing;
 
 use std::time::Duration;
 
-use warren_model::Heartbeat;
+use warren_model::{Heartbeat, UnixMs};
 use warren_node::admin::Status;
 use warren_room::protocol;
+use warren_room::timeline::Timeline;
 use warren_xmpp::ns;
 
 use self::clusters::{Clusters, MINUTE, SECOND, isolated, silent};
@@ -285,5 +286,25 @@ fn alerts_match_the_lost_sites_after_random_faults() {
         assert!(clusters.all_list(&NOTHING), "{:?}", [0, 1, 2].map(|site| clusters.open(site)));
         clusters.lose(lost);
         clusters.run_until(DETECTION, |clusters| clusters.all_list(&[silent(lost)]));
+    });
+}
+
+#[test]
+fn timeline_dates_the_end_of_a_silence_at_the_return() {
+    for_each_seed(|clusters, [lost, watcher, _]| {
+        clusters.lose(lost);
+        clusters.run(5 * MINUTE);
+        clusters.restart(lost);
+        expect_end(clusters, &[silent(lost)]);
+
+        let mut timeline = Timeline::new(UnixMs(0), UnixMs(u64::MAX), None);
+        for row in clusters.network.room_log(watcher, &room(watcher)) {
+            timeline.add(row);
+        }
+        let (events, _) = timeline.finish();
+        let times: Vec<_> = events.iter().filter(|it| it.text.contains(&silent(lost))).map(|it| it.time).collect();
+        let [start, end] = times[..] else { panic!("{events:?}") };
+        // The clocks differ by up to a minute.
+        assert!(end.since(start) > 3 * MINUTE, "{events:?}");
     });
 }

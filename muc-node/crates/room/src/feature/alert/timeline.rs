@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::str::FromStr;
 
-use warren_alerts::{Arrival, Entry, Id, Mark, MarkKind, Person, Scope, Set, State, title};
+use warren_alerts::{Arrival, Entry, Id, Mark, MarkKind, Person, Review, Scope, Set, State, title};
 use warren_model::{LogKind, LogRow, Seq, UnixMs};
 use warren_xmpp::{Content, ns};
 
@@ -193,6 +193,8 @@ impl Timeline {
 fn version(entry: &Entry) -> UnixMs {
     match entry {
         Entry::Fired(firing) => firing.details.version,
+        // Its version only follows that of the alert.
+        Entry::Ended(end) if Review::is_about_site(end.key) => end.at.max(end.version),
         Entry::Ended(end) => end.version,
         Entry::Marked(mark) => mark.version,
     }
