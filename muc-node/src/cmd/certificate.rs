@@ -140,7 +140,9 @@ pub fn run(args: &CertificateArgs, out: &mut impl Write) -> anyhow::Result<()> {
                     "cannot use the CA in {shown}: {error}. Correct the clock, or add --replace for a new CA"
                 )
             })?;
-            let key = read(KEY)?.and_then(|pem| KeyPair::from_pem(&pem).ok()).map_or_else(KeyPair::generate, Ok)?;
+            let key = read(KEY)?
+                .and_then(|pem| KeyPair::from_pem(&pem).ok())
+                .map_or_else(|| KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256), Ok)?;
             Issued::by(authority, key, &names)?
         }
         None => {
