@@ -16,3 +16,6 @@ pub mod real;
 pub mod rng;
 pub mod site;
 pub mod story;
+
+// Cargo.toml says why this crate depends on it.
+use rsasl as _;
