@@ -9,6 +9,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
+import { createRequire } from "node:module";
 import { createInterface } from "node:readline";
 import Provider from "oidc-provider";
 
@@ -33,11 +34,14 @@ const options = JSON.parse(process.argv[2] ?? "");
 const users = new Map(Object.entries(options.users));
 const cookieKey = randomUUID();
 const HOUR_SECONDS = 3600;
+// By default, each provider has its own store. This module has no type declarations.
+const adapter = createRequire(import.meta.url)("oidc-provider/lib/adapters/memory_adapter.js").createMemoryAdapter();
 
 /** Each instance has a new signing key. All instances share their sessions and tokens. */
 function createProvider() {
   const key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
   return new Provider(options.issuer, {
+    adapter,
     clients: [
       {
         client_id: options.client.id,
