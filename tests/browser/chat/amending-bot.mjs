@@ -54,6 +54,11 @@ export class AmendingBot {
     return this.#stanzaIds.get(name) ?? assert.fail(`${this.nick} has not received ${name}`);
   }
 
+  /** @param {string} id */
+  nameOf(id) {
+    return [...this.#stanzaIds].find(([, other]) => other === id)?.[0];
+  }
+
   /** @param {string} name Returns how many filler messages precede this entry. */
   depthOf(name) {
     const names = [...this.#stanzaIds.keys()];

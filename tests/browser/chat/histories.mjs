@@ -175,7 +175,10 @@ async function compare({ user, self }, what) {
     count = shown.length;
     const wanted = shown.map(({ id = "" }) => {
       const message = byId.get(id);
-      return message && { id, ...expected(message, self) };
+      if (message) return { id, ...expected(message, self) };
+      const name = self.nameOf(id) ?? "an unknown entry";
+      const owner = messages.find(({ versions, deletion }) => [...versions, deletion].includes(name));
+      return `no row for ${name}${owner ? ` of ${owner.word}: ${owner.versions}, deleted by ${owner.deletion}` : ""}`;
     });
     return [shown, wanted];
   });
