@@ -228,9 +228,10 @@ fn session_cache() -> Arc<ServerSessionMemoryCache> {
     ServerSessionMemoryCache::new(MAX_COMPACT_SESSIONS)
 }
 
-/// A client sends a key share only for its first group. The others serve a server that lacks X25519.
+/// A client sends a key share only for its first group. P-256 serves a server that lacks X25519. Offering P-384 would
+/// cost a round trip, because rustls's server prefers it.
 fn small_provider() -> Arc<CryptoProvider> {
-    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
+    let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1];
     Arc::new(CryptoProvider { kx_groups, ..aws_lc_rs::default_provider() })
 }
 
