@@ -230,7 +230,14 @@ impl Fleet {
             Response::Close | Response::CloseAll => true,
             _ => !row.is_acknowledged_by_reader,
         };
-        let rows = self.list(site).unwrap().rows;
+        let rows = if let Some(list) = self.list(site) {
+            list.rows
+        } else {
+            // After many requests in one instant, the user's rate limits delay the next. Alerts can arrive meanwhile.
+            self.network.advance(Duration::from_secs(1));
+            let rows = self.list(site).unwrap().rows.into_iter();
+            rows.filter(|row| list.rows.iter().any(|known| known.id == row.id)).collect()
+        };
         let mut targets = rows.iter().filter(|row| row.id == id || is_for_all && row.label.is_some());
         if let Some(row) = targets.find(|row| is_unchanged(row)) {
             self.alerts.note(fail("response ignored", format!("{response:?} for {} on site {site}", row.id)));
