@@ -17,5 +17,5 @@ pub mod rng;
 pub mod site;
 pub mod story;
 
-// Cargo.toml says why this crate depends on it.
+// This dependency only enables a feature of `hmac`, so that builds and tests share their artifacts.
 use rsasl as _;
