@@ -361,12 +361,30 @@ fn read_message(room: &mut Room, seq: Seq, purpose: LookupPurpose) {
 pub(crate) fn repeat_lookups(room: &mut Room) {
     room.features.retractions.unread_corrections.clear();
     for (read, search) in std::mem::take(&mut room.features.retractions.running) {
-        match search {
-            Search::Message(seq, purpose) => read_message(room, seq, purpose),
-            Search::Corrections(corrections) => corrections.repeat(room),
-            Search::Hidden(after) => hidden::read_page(room, after),
-            other => drop(room.features.retractions.running.insert(read, other)),
-        }
+        repeat_lookup(room, read, search);
+    }
+}
+
+/// Restarts the lookups of the messages at these positions, which have just been removed. With the rows that it has
+/// read before, such a lookup would give some versions another tombstone, and they would no longer form one message.
+fn repeat_lookups_of(room: &mut Room, removed: &[Seq]) {
+    let is_outdated = |_: &ReadId, search: &mut Search| match search {
+        Search::Message(seq, _) => removed.contains(seq),
+        Search::Corrections(corrections) => corrections.position().is_some_and(|seq| removed.contains(&seq)),
+        _ => false,
+    };
+    let outdated: Vec<_> = room.features.retractions.running.extract_if(.., is_outdated).collect();
+    for (read, search) in outdated {
+        repeat_lookup(room, read, search);
+    }
+}
+
+fn repeat_lookup(room: &mut Room, read: ReadId, search: Search) {
+    match search {
+        Search::Message(seq, purpose) => read_message(room, seq, purpose),
+        Search::Corrections(corrections) => corrections.repeat(room),
+        Search::Hidden(after) => hidden::read_page(room, after),
+        other => drop(room.features.retractions.running.insert(read, other)),
     }
 }
 
@@ -485,6 +503,7 @@ pub(super) fn tombstone_message(
     let ends = removed.first().into_iter().chain(newest);
     let unnamed_ends: Vec<_> =
         ends.filter(|(end, _)| end.row.seq != message.row.seq).map(|(end, _)| info.id_of(&end.row)).collect();
+    let positions: Vec<_> = removed.iter().map(|(version, _)| version.row.seq).collect();
     for (version, mut updated) in removed {
         super::webhook::repeat_ends(room, &version);
         updated.retracted = Some(tombstone.clone().into());
@@ -500,6 +519,7 @@ pub(super) fn tombstone_message(
         room.log.retract(version.row.clone(), updated, &mut room.outbox);
         room.federation().sender().sequence().recall(&version);
     }
+    repeat_lookups_of(room, &positions);
     if retraction.row.ingress.is_none() && !retraction.is_recovered() {
         for id in unnamed_ends {
             repeat_removal(room, retraction, notice, &id);

@@ -105,10 +105,15 @@ impl Corrections {
         self.proceed(room, candidates.resume);
     }
 
+    /// The position of the message that the removal names.
+    pub(super) fn position(&self) -> Option<Seq> {
+        self.rows.first().map(|message| message.row.seq)
+    }
+
     /// Discards the rows that were read, and starts again.
     pub(super) fn repeat(self, room: &mut Room) {
-        if let Some(message) = self.rows.first() {
-            read_message(room, message.row.seq, self.purpose);
+        if let Some(seq) = self.position() {
+            read_message(room, seq, self.purpose);
         }
     }
 

@@ -144,6 +144,35 @@ fn removal_covers_corrections_that_name_the_origin_id_or_another_correction() {
     assert!(!harness.log_contains("secret"));
 }
 
+/// Another site sends one retraction for each end of a message's versions. The search index has no removed messages,
+/// so only an equal tombstone relates them.
+#[test]
+fn overlapping_removals_give_all_versions_the_same_tombstone() {
+    for (first, second) in [(0, 601), (601, 0)] {
+        for completed_reads in 0..4 {
+            let mut harness = room_with_old_secret();
+            harness.handle(correction("first", "sent", "edited secret"));
+            for _ in 0..150 {
+                harness.send_message(ALICE, "<body>x</body>");
+            }
+            let ids = harness.logged_ids();
+            harness.deliver(retraction(HATTER, &ids[first]));
+            for _ in 0..completed_reads {
+                harness.complete_next_read();
+            }
+            harness.skip_to(harness.now.mono + Duration::from_secs(1));
+            harness.handle(retraction(HATTER, &ids[second]));
+            let tombstone = |row: &warren_model::LogRow| match warren_room::payload::Payload::decode(&row.payload)? {
+                warren_room::payload::Payload::Message(message) => message.retracted,
+                _ => None,
+            };
+            let tombstones: Vec<_> = harness.log().iter().filter_map(tombstone).collect();
+            assert_eq!(tombstones.len(), 2);
+            assert!(tombstones[0] == tombstones[1], "entry {first} first, after {completed_reads} reads");
+        }
+    }
+}
+
 #[test]
 fn correction_of_a_removed_message_is_refused_also_after_a_restart() {
     for by_moderator in [false, true] {
