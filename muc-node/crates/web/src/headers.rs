@@ -3,7 +3,9 @@
 use std::net::{IpAddr, SocketAddr};
 use std::ops::Range;
 
+use axum::http::header::COOKIE;
 use axum::http::{HeaderMap, HeaderName};
+use cookie::Cookie;
 use http_range_header::{RangeInvalid, RangeUnsatisfiableError, parse_range_header};
 use mime::Mime;
 
@@ -12,6 +14,14 @@ const MAX_MEDIA_TYPE_BYTES: usize = 127;
 /// The value of a header. It is empty if the header is missing or not ASCII.
 pub(crate) fn text(headers: &HeaderMap, name: HeaderName) -> &str {
     headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default()
+}
+
+/// The value of a cookie.
+pub(crate) fn cookie(headers: &HeaderMap, name: &str) -> Option<String> {
+    // Other applications on the host may have set cookies that are not ASCII.
+    let headers = headers.get_all(COOKIE).iter().map(|header| String::from_utf8_lossy(header.as_bytes()));
+    let cookie = headers.flat_map(Cookie::split_parse).flatten().find(|cookie| cookie.name() == name)?;
+    Some(cookie.value().to_owned())
 }
 
 /// The type and subtype of a `Content-Type` header, in lower case.

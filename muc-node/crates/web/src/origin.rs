@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use axum::http::HeaderMap;
-use axum::http::header::{COOKIE, HOST};
+use axum::http::header::HOST;
 use cookie::{Cookie, SameSite};
 use url::{Host, Origin, Url};
 
@@ -46,11 +46,7 @@ impl PublicUrl {
 
     /// The value of one of this service's cookies.
     pub fn cookie(&self, headers: &HeaderMap, name: &str) -> Option<String> {
-        let name = self.cookie_name(name);
-        // Other applications on the host may have set cookies that are not ASCII.
-        let headers = headers.get_all(COOKIE).iter().map(|header| String::from_utf8_lossy(header.as_bytes()));
-        let cookie = headers.flat_map(Cookie::split_parse).flatten().find(|cookie| cookie.name() == name)?;
-        Some(cookie.value().to_owned())
+        crate::headers::cookie(headers, &self.cookie_name(name))
     }
 
     /// A cookie for this service alone. A `lifetime` of zero deletes it.
@@ -149,7 +145,7 @@ mod tests {
     #[test]
     fn cookie_is_found_by_its_whole_name() {
         let header = "warren-session-5281=b; x-warren-session=é;warren-session=a=1";
-        let headers = HeaderMap::from_iter([(COOKIE, header.as_bytes().try_into().unwrap())]);
+        let headers = HeaderMap::from_iter([(axum::http::header::COOKIE, header.as_bytes().try_into().unwrap())]);
         let url = PublicUrl::parse("http://localhost").unwrap();
         assert_eq!(url.cookie(&headers, "session").as_deref(), Some("a=1"));
         assert_eq!(url.cookie(&headers, "login"), None);

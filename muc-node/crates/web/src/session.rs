@@ -117,9 +117,7 @@ pub(super) fn cookie(site: &Website, token: &str) -> Result<Cookie<'static>, Ref
 }
 
 fn requested_link(headers: &HeaderMap) -> Option<String> {
-    let mut cookies = Cookie::split_parse(headers.get(header::COOKIE)?.to_str().ok()?).flatten();
-    let cookie = cookies.find(|cookie| cookie.name() == LINK_COOKIE)?;
-    let link = percent_decode_str(cookie.value()).decode_utf8_lossy().into_owned();
+    let link = percent_decode_str(&crate::headers::cookie(headers, LINK_COOKIE)?).decode_utf8_lossy().into_owned();
     let is_local = link.starts_with('#') || link.starts_with(files::PATH);
     (is_local && link.bytes().all(|byte| byte.is_ascii_graphic())).then_some(link)
 }

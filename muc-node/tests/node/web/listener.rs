@@ -42,6 +42,9 @@ async fn login_returns_to_the_requested_message() {
             submit(site.addr, "/login", &format!("warren-link={link}"), "username=ann&password=correct-horse").await;
         assert_eq!(response.header("location"), location);
     }
+    let cookies = "other-application=Köln; warren-link=%23ops";
+    let response = submit(site.addr, "/login", cookies, "username=ann&password=correct-horse").await;
+    assert_eq!(response.header("location"), "/chat#ops");
 }
 
 #[tokio::test]
