@@ -98,11 +98,13 @@ test("the inbox finds a mention 5,000 messages back in 100 rooms, within 150 KB 
   let last = Date.now();
   let bytes = 0;
   let counts = 0;
+  let siteRequests = 0;
   // As above, until all rooms have their counts. All traffic with the room of the mention is added.
   const protocol = await watchStanzas(user, (stanza) => {
     last = Date.now();
     if (counts < rooms.length || stanza.includes(busiest)) bytes += Buffer.byteLength(stanza);
     if (/<unread .*count=/.test(stanza)) counts++;
+    if (/type=.get.*<sites /.test(stanza) && stanza.includes("busy-")) siteRequests++;
   });
   protocol.on("Network.loadingFinished", ({ encodedDataLength }) => (bytes += encodedDataLength));
   ship.web.bytes = 0;
@@ -112,6 +114,7 @@ test("the inbox finds a mention 5,000 messages back in 100 rooms, within 150 KB 
   await until("the client has joined all rooms", () => Date.now() - last > 2500);
   console.log(`return visit to the inbox: ${bytes} bytes, and ${ship.web.bytes} with all joins`);
   assert.ok(counts >= rooms.length && bytes <= 150_000);
+  assert.equal(siteRequests, 0, "these rooms are on one site");
   await user.waitFor("title", "(1)");
   await user.press(".result");
   assert.ok(await (await user.waitFor("article.linked", "the pump is leaking")).isIntersectingViewport());

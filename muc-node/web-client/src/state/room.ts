@@ -59,6 +59,9 @@ export class Room {
   topic: string;
   ownId?: string;
   #needsRecount = false;
+  /** False after a count has shown that no other site has the room. */
+  #mayBeShared = true;
+  #needsSites = false;
 
   constructor(
     readonly context: Context,
@@ -239,6 +242,7 @@ export class Room {
       this.state = "ready";
       // The user may first open the room during an outage.
       void this.checkEqualSites();
+      if (this.#needsSites) this.refreshSitesIfShared();
       // A room without an archive has no count that would report its alerts.
       if (!this.occupancy.archived) void this.alerts.refresh();
       this.notifier.afterJoin(known);
@@ -313,7 +317,8 @@ export class Room {
   async #recount() {
     // While the user is in the room, removals arrive as messages.
     const cached = this.state === "ready" ? undefined : this.history.firstId;
-    const { stale, removed, hasOpenAlerts } = await this.unread.recount(cached);
+    const { stale, removed, hasOpenAlerts, shared } = await this.unread.recount(cached);
+    this.#mayBeShared = shared;
     if (hasOpenAlerts || this.alerts.open > 0) void this.alerts.refresh();
     if (stale) this.history.clear();
     else this.history.remove(removed);
@@ -341,6 +346,12 @@ export class Room {
     this.context.changed();
   }
 
+  /** Waits for the join, because the count that precedes it saves most rooms the request. */
+  refreshSitesIfShared() {
+    this.#needsSites = this.state !== "ready";
+    if (!this.#needsSites && (this.#mayBeShared || this.isShared)) void this.refreshSites();
+  }
+
   async checkEqualSites() {
     const mayBeOnEqualSites = !this.partner && otherEqualSites(this.context.account).length > 0;
     if (mayBeOnEqualSites && this.isOnEqualSites === undefined) await this.refreshSites();
@@ -355,6 +366,7 @@ export class Room {
     if (statusCodes(stanza).length > 0) void this.refreshInfo();
 
     const entry = parseEntry(stanza, Date.now());
+    if (entry.kind === "notice" || statusCodes(stanza).length > 0) this.#mayBeShared = true;
     if (entry.kind === "topic") this.topic = entry.text;
     if (this.isOwn(entry)) this.outbox.remove(entry.originId || entry.senderId);
     else this.typing.receive(entry.nick, stanza);

@@ -30,8 +30,7 @@ export function useSiteLinks(domains: string[], asksRooms = false) {
       const result = await fetchSiteLinks(link, account.roomDomain, wanted).catch(ignoreFailure);
       if (!isCurrent) return;
       setLinks(result?.links ?? []);
-      if (asksRooms && !result?.hasMain)
-        client.rooms.forEach((room) => void ((!room.partner || room.isShared) && room.refreshSites()));
+      if (asksRooms && !result?.hasMain) client.rooms.forEach((room) => room.refreshSitesIfShared());
       // The many users of a hub have no main link to follow. A guest is refused.
       if (!result || (!result.hasMain && !named)) clearInterval(timer);
     };

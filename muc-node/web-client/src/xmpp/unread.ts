@@ -75,6 +75,7 @@ export async function countUnread(link: Link, room: string, { after, words, know
     more: isTrue(attr(result, "more")),
     last: attr(result, "last"),
     stale: isTrue(attr(result, "stale")),
+    shared: isTrue(attr(result, "shared")),
     hasOpenAlerts: all("alerts").length > 0,
     removed: all("removed").map((removed) => attr(removed, "id")),
     gone: all("gone").map((gone) => attr(gone, "id")),

@@ -287,6 +287,7 @@ pub(crate) fn on_read(room: &mut Room, read: ReadId, answer: &mut QueryResult) {
             room.features.archive.counting.insert(room.outbox.query_store(Reader::Archive, query), (head, count));
         } else {
             let result = count.to_element(&room.features.alerts.counts());
+            let result = result.attr_opt("shared", super::sites::has_other_sites(room).then_some("true"));
             room.outbox.send_result(&head, Some(result));
             start_queued_queries(room);
         }

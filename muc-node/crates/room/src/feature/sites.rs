@@ -11,6 +11,11 @@ pub(super) const FEATURE: Feature = Feature { vars: &[ns::WARREN_SITES], handle 
 /// Keeps the result below the size limit of a stanza.
 const MAX_LISTED_SITES: usize = 500;
 
+/// Whether the list of sites can have an entry.
+pub(super) fn has_other_sites(room: &Room) -> bool {
+    room.info.policy().permitted_sites().next().is_some() || room.federation.peers().next().is_some()
+}
+
 fn handle(room: &mut Room, incoming: &Incoming<'_>) -> bool {
     if incoming.nick.is_some() || !incoming.is_iq(IqType::Get, "sites", ns::WARREN_SITES) {
         return false;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use warren_model::{Anonymity, RoomConfig};
 use warren_xmpp::{Stanza, ns};
 
-use crate::harness::{RoomHarness, site};
+use crate::harness::{RoomHarness, peer, site};
 
 const ALICE: &str = "alice@hq.lit/r";
 const BOB: &str = "bob@hq.lit/r";
@@ -50,6 +50,17 @@ fn inbox(room: &mut RoomHarness, attributes: &str, known: &[&str]) -> Vec<String
 
 fn reply(id: &str, nick: &str) -> String {
     format!("<reply xmlns='{}' id='{id}' to='ops@rooms.lit/{nick}'/>", ns::REPLY)
+}
+
+#[test]
+fn count_tells_whether_other_sites_may_have_the_room() {
+    for peers in [vec![], vec![peer("rooms.ship.lit", &["ship.lit"])]] {
+        let is_shared = !peers.is_empty();
+        let mut room = RoomHarness::new("ops@rooms.lit", RoomConfig::default(), site("rooms.lit", peers));
+        let mut ask = |request: &str| room.send_iq(BOB, "get", request).sent().concat();
+        assert_eq!(ask(&format!("<sites xmlns='{}'/>", ns::WARREN_SITES)).contains("<site "), is_shared);
+        assert_eq!(ask(&request("", &[])).contains("shared="), is_shared);
+    }
 }
 
 #[test]
