@@ -182,7 +182,7 @@ pub async fn await_service(calls: &mut Calls) -> Option<(ServiceConfig, Call)> {
     loop {
         // Send errors are ignored: they mean that the caller no longer waits for the response.
         match calls.recv().await? {
-            Call::Change(Change::Apply(object), reply) => match &object.body {
+            Call::Change(Change::Apply(object) | Change::Replace { object, .. }, reply) => match &object.body {
                 Body::Service(service) => {
                     let service = service.clone();
                     return Some((service, Call::Change(Change::Apply(object), reply)));

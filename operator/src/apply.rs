@@ -148,10 +148,10 @@ pub(crate) async fn program(ctx: &Context, service: &ServiceKey, object: &Object
             }
         };
         match &refusal.holder {
-            // The pods have a deleted object with the same name or address. Its successor follows the removal at once,
-            // because other sites lose the room or the link in between.
+            // The pods have a deleted object with the same name or address.
             Some((name, uid)) if removal::is_deleted(ctx, name, uid).await.unwrap_or_default() => {
-                if !removal::remove_deleted(ctx, service, name, uid).await {
+                let successor = (*name == object.name).then_some(object);
+                if !removal::remove_deleted(ctx, service, name, uid, successor).await {
                     break;
                 }
             }

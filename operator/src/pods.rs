@@ -176,7 +176,17 @@ impl Pods {
 
     /// Sends an object's configuration to the service's pods. Returns their response, or `None` if no pod is reachable.
     pub async fn apply(&self, service: &ServiceKey, object: &Object) -> Option<Result<ApplyOutcome, CallError>> {
-        let response = self.call(service, async |client| client.apply(object).await).await?;
+        self.replace(service, None, object).await
+    }
+
+    /// Like [`Self::apply`], but the object takes the place of the one with the uid `predecessor`.
+    pub async fn replace(
+        &self,
+        service: &ServiceKey,
+        predecessor: Option<&str>,
+        object: &Object,
+    ) -> Option<Result<ApplyOutcome, CallError>> {
+        let response = self.call(service, async |client| client.replace(predecessor, object).await).await?;
         if let Ok(ApplyOutcome::Done(_)) = response {
             self.record_ack(service, &object.name, Some(object));
         }

@@ -4,9 +4,9 @@
 //! destroy the rooms that have `deletionPolicy: Destroy`.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
-use warren_control::RoomDeletion;
+use warren_control::{ApplyOutcome, RoomDeletion};
 use warren_crds::{FederatedRoom, FederationPeer, MucService};
-use warren_model::{Generation, ObjectKind, ObjectName};
+use warren_model::{Generation, Object, ObjectKind, ObjectName};
 
 use crate::api::WriteError;
 use crate::apply::service_name;
@@ -27,7 +27,7 @@ pub async fn remove(ctx: &Context, name: &ObjectName) -> bool {
                 continue;
             }
         }
-        if !remove_deleted(ctx, &service, name, &uid).await {
+        if !remove_deleted(ctx, &service, name, &uid, None).await {
             done = false;
         } else if *name == service_name(&service) {
             ctx.pods.disconnect(&service);
@@ -37,13 +37,38 @@ pub async fn remove(ctx: &Context, name: &ObjectName) -> bool {
 }
 
 /// Removes an object whose deletion is confirmed from the pods of `service`. Returns `false` if that must be retried.
-pub async fn remove_deleted(ctx: &Context, service: &ServiceKey, name: &ObjectName, uid: &str) -> bool {
+///
+/// If possible, `successor` replaces it in one step. Other sites would otherwise lose the room or the link in between,
+/// and never get the messages of that time.
+pub async fn remove_deleted(
+    ctx: &Context,
+    service: &ServiceKey,
+    name: &ObjectName,
+    uid: &str,
+    successor: Option<&Object>,
+) -> bool {
     let is_restored = lacks_current_service(ctx, service);
     // A restored database is recognisable only until its MucService is replaced, so the rooms go first.
     if is_restored && name.kind == ObjectKind::MucService && !remove_orphaned_rooms(ctx, service).await {
         return false;
     }
     let is_leftover = (is_restored || ctx.item(name).is_some()) && !ctx.pods.has_witnessed(service, name, uid);
+    if is_leftover && let Some(successor) = successor {
+        ctx.metrics.record_call("apply");
+        match ctx.pods.replace(service, Some(uid), successor).await {
+            Some(Ok(ApplyOutcome::Done(_))) => {
+                tracing::info!(%name, uid, "a re-created object has replaced its predecessor in the pods");
+                return true;
+            }
+            Some(Ok(ApplyOutcome::Refused(_))) => {}
+            Some(Err(failed)) => {
+                ctx.metrics.record_failure("apply");
+                tracing::info!(object = %name, %failed, "cannot apply an object to the pods");
+                return false;
+            }
+            None => return false,
+        }
+    }
     let deletion = if is_leftover { RoomDeletion::Retain } else { RoomDeletion::AsDeclared };
     tracing::info!(%name, uid, ?deletion, "removing an object that is no longer declared from the pods");
     send(ctx, service, name, uid, deletion).await

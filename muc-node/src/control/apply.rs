@@ -157,7 +157,7 @@ pub fn plan(stored: &Registry, desired: Option<DesiredState>, may_await_service:
     let mut refused = String::new();
     for change in &changes {
         match change {
-            Change::Apply(object) => {
+            Change::Apply(object) | Change::Replace { object, .. } => {
                 if let Err(why) = registry.apply(&**object) {
                     let _ = write!(refused, "\n{why}");
                 }

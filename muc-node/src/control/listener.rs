@@ -95,8 +95,8 @@ impl ControlHandler {
 }
 
 impl Handler for ControlHandler {
-    async fn apply(&self, object: Object) -> Result<ApplyOutcome, CallError> {
-        match self.outcome(Change::Apply(Box::new(object))).await? {
+    async fn apply(&self, object: Object, predecessor: Option<String>) -> Result<ApplyOutcome, CallError> {
+        match self.outcome(Change::apply(object, predecessor)).await? {
             Outcome::Done(applied) => Ok(ApplyOutcome::Done(applied)),
             Outcome::Refused(refusal) => Ok(ApplyOutcome::Refused(refusal)),
             Outcome::Failed(why) => Err(CallError::Unavailable(why)),

@@ -95,7 +95,8 @@ fn malformed_frames_yield_descriptive_errors() {
         let entry = proto::shards::Entry { shard, owner: owner.map(Bytes::from_static), epoch: 1 };
         What::Shards(proto::Shards { entries: vec![entry] })
     };
-    let apply = proto::Change { what: Some(proto::change::What::Apply(Bytes::from_static(b"\xff"))) };
+    let apply =
+        proto::Change { what: Some(proto::change::What::Apply(Bytes::from_static(b"\xff"))), predecessor: None };
     for (what, expected) in [
         (None, "missing"),
         (Some(What::Hello(proto::Hello::default())), "not for the core"),

@@ -166,6 +166,12 @@ async fn apply_item(ctx: &Context, item: Arc<Item>) -> Result<Predecessor, Recon
             item.services.iter().for_each(|service| ctx.recount_rooms(service));
             Ok(Predecessor::Remove)
         }
+        // A pod that connects at this moment must get the successor, and not a removal.
+        Programmed::NoNodes
+            if ctx.pods.holders(&item.name).iter().all(|(service, _)| item.services.contains(service)) =>
+        {
+            Ok(Predecessor::Keep)
+        }
         _ => Ok(Predecessor::Remove),
     }
 }

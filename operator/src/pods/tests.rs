@@ -65,7 +65,7 @@ struct Pod {
 }
 
 impl Handler for Pod {
-    async fn apply(&self, _: Object) -> Result<ApplyOutcome, CallError> {
+    async fn apply(&self, _: Object, _: Option<String>) -> Result<ApplyOutcome, CallError> {
         self.calls.fetch_add(1, Ordering::Relaxed);
         if self.hangs {
             std::future::pending::<()>().await;

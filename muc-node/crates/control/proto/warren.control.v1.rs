@@ -35,6 +35,9 @@ pub struct Object {
 pub struct ApplyRequest {
     #[prost(message, optional, tag = "1")]
     pub object: ::core::option::Option<Object>,
+    /// If set, the uid of a deleted object with the same name and address. The new object takes its place in one step.
+    #[prost(string, optional, tag = "2")]
+    pub predecessor: ::core::option::Option<::prost::alloc::string::String>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ApplyResponse {

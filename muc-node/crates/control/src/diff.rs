@@ -12,6 +12,14 @@ use crate::registry::Registry;
 pub enum Change {
     /// Creates or updates an object.
     Apply(Box<Object>),
+    /// Puts a re-created object in the place of the deleted one, so that its room or its link is not interrupted. It is
+    /// refused if [`Registry::replace`] keeps the predecessor.
+    Replace {
+        /// The uid of the deleted object.
+        predecessor: String,
+        /// Its successor.
+        object: Box<Object>,
+    },
     /// Removes an object.
     Remove {
         /// The object's kind, namespace and name.
@@ -21,6 +29,17 @@ pub enum Change {
         /// The effect on the room that the object declares.
         deletion: RoomDeletion,
     },
+}
+
+impl Change {
+    /// The change that applies `object`, in the place of the object with the uid `predecessor` if there is one.
+    pub fn apply(object: Object, predecessor: Option<String>) -> Self {
+        let object = Box::new(object);
+        match predecessor {
+            Some(predecessor) => Self::Replace { predecessor, object },
+            None => Self::Apply(object),
+        }
+    }
 }
 
 /// The effect that the removal of a room's object has on the room.

@@ -97,6 +97,12 @@ fn named_domains(object: &ObjectSummary) -> Vec<&str> {
     members.domains().chain(open_to).collect()
 }
 
+fn is_revoked_by_deletion(object: &ObjectSummary) -> bool {
+    let BodySummary::Peer(peer) = &object.body else { return false };
+    let pairing = peer.streams.pairing.as_ref();
+    pairing.is_some_and(|pairing| !pairing.is_hub() && !pairing.policy.is_retained)
+}
+
 fn hash_of(object: &ObjectSummary) -> u64 {
     BuildHasherDefault::<DefaultHasher>::default().hash_one((&object.uid, object.generation.0, &object.digest))
 }
@@ -149,6 +155,19 @@ impl Registry {
         self.uids.insert((*object.uid).into(), object.clone());
         self.addresses.insert(object.address.clone(), object);
         Ok(applied)
+    }
+
+    /// Like [`Self::apply`], but first removes the object with the uid `predecessor` if that has the same name and
+    /// address. A peer whose deletion revokes its pairing stays, because only a removal has that effect.
+    pub fn replace(&mut self, predecessor: &str, object: impl Into<ObjectSummary>) -> Result<Applied, Refused> {
+        let object = object.into();
+        let is_replaceable = |old: &ObjectSummary| {
+            old.name == object.name && old.address == object.address && !is_revoked_by_deletion(old)
+        };
+        if self.get(&object.uid).is_none() && self.get(predecessor).is_some_and(is_replaceable) {
+            self.remove_by_uid(predecessor);
+        }
+        self.apply(object)
     }
 
     /// Removes an object. Returns `None` if no object has this name and uid.

@@ -497,6 +497,9 @@ pub struct StreamLost {
 /// A change to a configuration object, embedded as an encoded message of the control protocol.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct Change {
+    /// As in warren.control.v1.ApplyRequest.
+    #[prost(string, optional, tag = "3")]
+    pub predecessor: ::core::option::Option<::prost::alloc::string::String>,
     #[prost(oneof = "change::What", tags = "1, 2")]
     pub what: ::core::option::Option<change::What>,
 }

@@ -43,7 +43,7 @@ impl Review {
     fn of_removals(plan: &Plan) -> Self {
         let mut review = Self::default();
         let applied = plan.steps.iter().filter_map(|step| match &step.change {
-            Change::Apply(object) => Some((Address::of(object), &object.name)),
+            Change::Apply(object) | Change::Replace { object, .. } => Some((Address::of(object), &object.name)),
             Change::Remove { .. } => None,
         });
         let applied: BTreeMap<_, _> = applied.collect();

@@ -28,7 +28,7 @@ impl Step {
     pub fn new(change: Change, stored: &Registry) -> Self {
         let action = match &change {
             Change::Apply(object) if stored.get(&object.uid).is_some() => Action::Update,
-            Change::Apply(_) => Action::Add,
+            Change::Apply(_) | Change::Replace { .. } => Action::Add,
             Change::Remove { uid, .. } => match stored.get(uid).map(|object| (&object.address, &object.body)) {
                 Some((Address::Room(jid), BodySummary::Room { destroy_on_delete: true, .. })) => {
                     Action::Destroy(jid.clone())
@@ -41,7 +41,7 @@ impl Step {
 
     pub fn name(&self) -> &ObjectName {
         match &self.change {
-            Change::Apply(object) => &object.name,
+            Change::Apply(object) | Change::Replace { object, .. } => &object.name,
             Change::Remove { name, .. } => name,
         }
     }

@@ -129,13 +129,14 @@ impl<'a> Generator<'a> {
             return Change::Remove { name: self.name(), uid, deletion: RoomDeletion::AsDeclared };
         }
         let config = RoomConfig { title: self.text(), password: self.option(Self::text), ..RoomConfig::default() };
-        Change::Apply(Box::new(Object {
+        let object = Box::new(Object {
             name: self.name(),
             uid,
             generation: Generation(i64::from(self.u32())),
             digest: self.text(),
             body: Body::Room { jid: self.bare(), config, destroy_on_delete: self.bool() },
-        }))
+        });
+        if self.bool() { Change::Replace { predecessor: self.text(), object } } else { Change::Apply(object) }
     }
 
     fn outcome(&mut self) -> Outcome {

@@ -96,7 +96,16 @@ impl Client {
     /// # Errors
     /// Returns a [`CallError`] if the outcome is unknown. The call is safe to retry.
     pub async fn apply(&self, object: &Object) -> Result<ApplyOutcome, CallError> {
-        let request = proto::ApplyRequest { object: Some(object.into()) };
+        self.replace(None, object).await
+    }
+
+    /// Like [`Self::apply`], but the object [takes the place](crate::Change::Replace) of the one with the uid
+    /// `predecessor`.
+    ///
+    /// # Errors
+    /// As [`Self::apply`].
+    pub async fn replace(&self, predecessor: Option<&str>, object: &Object) -> Result<ApplyOutcome, CallError> {
+        let request = proto::ApplyRequest { object: Some(object.into()), predecessor: predecessor.map(String::from) };
         let size = request.encoded_len();
         if size > MAX_REQUEST_BYTES {
             return Err(CallError::Protocol(format!(

@@ -40,8 +40,13 @@ pub struct Page {
 
 /// Executes control calls. A node implements it by forwarding them to its event loop.
 pub trait Handler: Send + Sync + 'static {
-    /// Creates or updates an object, and completes when the change is durable.
-    fn apply(&self, object: Object) -> impl Future<Output = Result<ApplyOutcome, CallError>> + Send;
+    /// Creates or updates an object, and completes when the change is durable. With `predecessor`, that is a
+    /// [replacement](crate::Change::Replace).
+    fn apply(
+        &self,
+        object: Object,
+        predecessor: Option<String>,
+    ) -> impl Future<Output = Result<ApplyOutcome, CallError>> + Send;
     /// Removes an object, and returns whether it existed.
     fn remove(
         &self,
@@ -123,10 +128,11 @@ impl From<CallError> for Status {
 #[tonic::async_trait]
 impl<H: Handler> Control for Adapter<H> {
     async fn apply(&self, request: Request<proto::ApplyRequest>) -> Result<Response<proto::ApplyResponse>, Status> {
-        let object = request.into_inner().object.ok_or_else(|| Malformed("object is missing".to_owned()))?;
+        let proto::ApplyRequest { object, predecessor } = request.into_inner();
+        let object = object.ok_or_else(|| Malformed("object is missing".to_owned()))?;
         let outcome = match refuse_unknown_field(&object.body) {
             Some(refusal) => ApplyOutcome::Refused(refusal),
-            None => self.handler.apply(Object::try_from(object)?).await?,
+            None => self.handler.apply(Object::try_from(object)?, predecessor).await?,
         };
         Ok(Response::new(outcome.into()))
     }

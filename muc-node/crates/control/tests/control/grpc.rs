@@ -26,7 +26,7 @@ struct Node {
 }
 
 impl Handler for Node {
-    async fn apply(&self, object: Object) -> Result<ApplyOutcome, CallError> {
+    async fn apply(&self, object: Object, _: Option<String>) -> Result<ApplyOutcome, CallError> {
         if *self.unavailable.lock().unwrap() {
             return Err(CallError::Unavailable("no owner".to_owned()));
         }

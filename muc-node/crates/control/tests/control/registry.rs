@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use warren_control::{Applied, Change, Refused, Registry, diff, renumber};
 use warren_model::{
-    Address, Body, ComponentConfig, Generation, Object, ObjectKind, ObjectName, PeerConfig, RoomConfig, RoomCreation,
-    ServiceConfig, ServiceLimits, ServiceTimers, Transport, Vouch,
+    Address, Body, ComponentConfig, Generation, Object, ObjectKind, ObjectName, Pairing, PairingPolicy, PairingRole,
+    PeerConfig, RoomConfig, RoomCreation, ServiceConfig, ServiceLimits, ServiceTimers, Transport, UnixMs, Vouch,
 };
 
 fn object(kind: ObjectKind, name: &str, body: Body) -> Object {
@@ -145,7 +145,7 @@ fn manifests_count_generations_as_an_api_server_does() {
 
 fn calls(stored: &Registry, wanted: &[Object]) -> Vec<String> {
     let call = |c: &Change| match c {
-        Change::Apply(o) => format!("+{}", o.name.name),
+        Change::Apply(o) | Change::Replace { object: o, .. } => format!("+{}", o.name.name),
         Change::Remove { name, .. } => format!("-{}", name.name),
     };
     diff(stored, wanted.to_vec()).iter().map(call).collect()
@@ -154,7 +154,7 @@ fn calls(stored: &Registry, wanted: &[Object]) -> Vec<String> {
 fn execute(mut stored: Registry, wanted: &[Object]) -> Registry {
     for change in diff(&stored, wanted.to_vec()) {
         match change {
-            Change::Apply(object) => drop(stored.apply(*object).unwrap()),
+            Change::Apply(object) | Change::Replace { object, .. } => drop(stored.apply(*object).unwrap()),
             Change::Remove { name, uid, .. } => drop(stored.remove(&name, &uid).unwrap()),
         }
     }
@@ -187,4 +187,21 @@ fn diff_removes_replaced_objects_first() {
     ];
     assert_eq!(calls(&stored, &wanted), ["-tea", "+denmark", "+a", "+cup", "-b"]);
     assert_eq!(execute(stored, &wanted), registry(&wanted));
+}
+
+#[test]
+fn successor_replaces_only_a_peer_of_its_domain_whose_deletion_revokes_nothing() {
+    let peer = |uid: &str, domain: &str, is_retained: bool| {
+        let mut peer = PeerConfig { domain: domain.into(), ..PeerConfig::default() };
+        let role = PairingRole::Invited { expires: UnixMs(0) };
+        let policy = PairingPolicy { is_retained, ..PairingPolicy::default() };
+        peer.streams.pairing = Some(Pairing { code: "code".into(), role, policy });
+        Object { uid: uid.to_owned(), ..object(ObjectKind::FederationPeer, "ship", Body::Peer(peer)) }
+    };
+    for (domain, is_retained, remaining) in [("a.lit", true, "new"), ("a.lit", false, "old"), ("b.lit", true, "old")] {
+        let mut registry = Registry::default();
+        registry.apply(peer("old", "a.lit", is_retained)).unwrap();
+        assert_eq!(registry.replace("old", peer("new", domain, true)).is_ok(), remaining == "new");
+        assert_eq!(registry.objects().map(|object| &*object.uid).collect::<Vec<_>>(), [remaining]);
+    }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use warren_control::{Applied, Change, Refusal};
-use warren_model::{Incarnation, Now, QueryResult};
+use warren_model::{Incarnation, Now, Object, QueryResult};
 use warren_room::ReadId;
 use warren_store::Work;
 
@@ -207,14 +207,25 @@ impl<'a> CallHandler<'a> {
                     self.resubmit(caller, change);
                 }
                 (_, Err(error)) => self.complete(caller, Outcome::Failed(format!("the room cannot be read: {error}"))),
-                (Change::Apply(object), Ok(stored)) => {
-                    let ConfigState { registry, site, writes, .. } = &mut *self.config;
-                    let staged = writes.stage_apply(caller, object, stored.as_ref(), &site.domain, registry);
-                    self.write_or_complete(caller, staged);
+                (Change::Apply(object), Ok(stored)) => self.apply(caller, object, None, stored.as_ref()),
+                (Change::Replace { predecessor, object }, Ok(stored)) => {
+                    self.apply(caller, object, Some(predecessor), stored.as_ref());
                 }
                 (Change::Remove { name, uid, deletion }, _) => self.remove(caller, name, &uid, deletion),
             }
         }
+    }
+
+    fn apply(
+        &mut self,
+        caller: Caller,
+        object: Box<Object>,
+        predecessor: Option<String>,
+        stored: Option<&QueryResult>,
+    ) {
+        let ConfigState { registry, site, writes, .. } = &mut *self.config;
+        let staged = writes.stage_apply(caller, object, predecessor, stored, &site.domain, registry);
+        self.write_or_complete(caller, staged);
     }
 
     fn resubmit(&mut self, caller: Caller, change: Change) {

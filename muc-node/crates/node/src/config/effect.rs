@@ -24,13 +24,13 @@ use crate::{Frame, Node, inbound, link};
 pub(crate) fn handle_committed(node: &mut Node, write_id: WriteId, now: Now) {
     let Some(PendingCall { caller, applied, change, .. }) = node.config.writes.commit(write_id) else { return };
     let change = match change {
-        PendingChange::Apply { object, needs_loading } => {
+        PendingChange::Apply { object, predecessor, needs_loading } => {
             node.config.refresh.note_change(&object.name);
             take_effect(node, &object, now);
             if needs_loading && let Body::Room { jid, .. } = &object.body {
                 inbound::route(node, wake_stanza(&BareJid::from_parts(None, jid.domain()).into(), jid), now);
             }
-            Change::Apply(object)
+            Change::apply(*object, predecessor)
         }
         PendingChange::Remove { gone } => {
             node.config.refresh.note_change(&gone.name);
@@ -59,6 +59,10 @@ pub(crate) fn apply_committed_change(node: &mut Node, change: Change, now: Now) 
             if node.config.merge_object(ObjectSummary::from(&*object), now) {
                 take_effect(node, &object, now);
             }
+        }
+        Change::Replace { predecessor, object } => {
+            node.config.registry.remove(&object.name, &predecessor);
+            apply_committed_change(node, Change::Apply(object), now);
         }
         Change::Remove { name, uid, .. } => {
             node.config.refresh.note_change(&name);

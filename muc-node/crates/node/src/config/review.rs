@@ -240,7 +240,9 @@ pub(super) struct ReviewQueue {
 impl ReviewQueue {
     pub(super) fn push(&mut self, caller: Caller, change: Change) {
         let read = match &change {
-            Change::Apply(object) => RoomReview::query(object).map_or(Read::Done, Read::Needed),
+            Change::Apply(object) | Change::Replace { object, .. } => {
+                RoomReview::query(object).map_or(Read::Done, Read::Needed)
+            }
             Change::Remove { .. } => Read::Done,
         };
         self.calls.push_back(QueuedCall { caller, change, stored: None, read });

@@ -307,3 +307,38 @@ fn repeated_removal_is_not_confirmed_before_the_first_is_stored() {
         "{requests:?}"
     );
 }
+
+#[test]
+fn successor_takes_the_place_of_a_room_without_withdrawing_it() {
+    let jid: BareJid = "tea@rooms.lit".parse().unwrap();
+    let room = |uid: &str, generation: i64| {
+        let config = RoomConfig { title: uid.into(), ..RoomConfig::default() };
+        let body = Body::Room { jid: jid.clone(), config, destroy_on_delete: true };
+        let name = ObjectName { kind: ObjectKind::FederatedRoom, namespace: "n".into(), name: "tea".into() };
+        Box::new(Object { name, uid: uid.into(), generation: Generation(generation), digest: uid.into(), body })
+    };
+    let replacement = |predecessor: &str| Change::Replace { predecessor: predecessor.into(), object: room("new", 1) };
+    let mut store = Memory::new();
+    let own = store.take_over(Incarnation(1), NOW.wall).unwrap();
+    let mut leader = node(&mut store, own, &mut Vec::new());
+    settle(&mut leader, &mut store, own.lane, Input::Change { call: 1, change: Change::Apply(room("old", 5)) }, NOW);
+    let join = Stanza::parse(b"<presence from='alice@wonderland.lit/a' to='tea@rooms.lit/Alice'/>").unwrap();
+    settle(&mut leader, &mut store, own.lane, Input::Stanza(join), NOW);
+    let stored_room = |store: &mut Memory| {
+        let row = store.load_room(&jid, LoadLimits { messages: 0, bytes: 0, keys: 0 }).unwrap().unwrap().room;
+        (row.id, row.object_uid)
+    };
+    let (id, _) = stored_room(&mut store);
+    let mut follower = node(&mut store, own, &mut Vec::new());
+
+    for (predecessor, declared_by) in [("another", "old"), ("old", "new"), ("old", "new")] {
+        let input = Input::Change { call: 2, change: replacement(predecessor) };
+        let requests = settle(&mut leader, &mut store, own.lane, input, NOW);
+        let is_done = |request: &Request| matches!(request, Request::CallResult { outcome: Outcome::Done(_), .. });
+        assert_eq!(requests.iter().any(is_done), declared_by == "new", "{requests:?}");
+        assert_eq!(stored_room(&mut store), (id, declared_by.into()));
+        assert_eq!(store.objects().unwrap()[0].uid, declared_by);
+    }
+    apply_committed_change(&mut follower, replacement("old"), NOW);
+    assert_eq!(follower.registry(), leader.registry());
+}

@@ -24,7 +24,7 @@ pub(super) struct PendingCall {
 
 /// A configuration change that takes effect when its write is committed.
 pub(super) enum PendingChange {
-    Apply { object: Box<Object>, needs_loading: bool },
+    Apply { object: Box<Object>, predecessor: Option<String>, needs_loading: bool },
     Remove { gone: Arc<ObjectSummary> },
 }
 
@@ -52,6 +52,7 @@ impl PendingWrites {
         &mut self,
         caller: Caller,
         object: Box<Object>,
+        predecessor: Option<String>,
         stored: Option<&QueryResult>,
         domain: &str,
         registry: &mut Registry,
@@ -62,8 +63,12 @@ impl PendingWrites {
         if let Some(refusal) = refuse_unstated(&format!("{}:", object.name), &registry.unstated_changes(&object)) {
             return Err(Outcome::Refused(refusal));
         }
-        let before = registry.get(&object.uid).cloned().map(Box::new);
-        let applied = registry.apply(&*object).map_err(|refused| Outcome::Refused(refused.into()))?;
+        let before = registry.get_by_name(&object.name).cloned().map(Box::new);
+        let applied = match &predecessor {
+            Some(predecessor) => registry.replace(predecessor, &*object),
+            None => registry.apply(&*object),
+        };
+        let applied = applied.map_err(|refused| Outcome::Refused(refused.into()))?;
         // A pending write of the same content may still fail, so it cannot confirm this call.
         if applied == Applied::Unchanged && !self.names().any(|name| *name == object.name) {
             return Err(Outcome::Done(applied));
@@ -76,7 +81,7 @@ impl PendingWrites {
         for warning in &review.warnings {
             tracing::warn!(object = %object.name, "{warning}");
         }
-        let change = PendingChange::Apply { object: object.clone(), needs_loading: review.needs_loading };
+        let change = PendingChange::Apply { object: object.clone(), predecessor, needs_loading: review.needs_loading };
         Ok(Work::Object { write_id: self.insert(PendingCall { caller, applied, change, before }), object })
     }
 

@@ -23,20 +23,21 @@ fn read<M: Message + Default>(bytes: Bytes, description: &str) -> Result<M, Malf
 
 pub(super) fn change_message(change: &Change) -> proto::Change {
     let what = match change {
-        Change::Apply(object) => What::Apply(bytes(&control::Object::from(&**object))),
+        Change::Apply(object) | Change::Replace { object, .. } => What::Apply(bytes(&control::Object::from(&**object))),
         Change::Remove { name, uid, deletion } => {
             let retain_room = *deletion == RoomDeletion::Retain;
             What::Remove(bytes(&control::RemoveRequest { name: Some(name.into()), uid: uid.clone(), retain_room }))
         }
     };
-    proto::Change { what: Some(what) }
+    let predecessor = if let Change::Replace { predecessor, .. } = change { Some(predecessor.clone()) } else { None };
+    proto::Change { what: Some(what), predecessor }
 }
 
 pub(super) fn change(message: proto::Change) -> Result<Change, Malformed> {
     match message.what.ok_or_else(|| missing("the change"))? {
         What::Apply(bytes) => {
             let object: control::Object = read(bytes, "an object")?;
-            Ok(Change::Apply(Box::new(Object::try_from(object)?)))
+            Ok(Change::apply(Object::try_from(object)?, message.predecessor))
         }
         What::Remove(bytes) => {
             let control::RemoveRequest { name, uid, retain_room } = read(bytes, "a removal")?;

@@ -73,7 +73,7 @@ fn empty_store_degrades_the_service_until_it_is_accepted() {
 
 /// Other sites lose a room while it is undeclared.
 #[test]
-fn restored_room_stays_declared_while_its_successor_waits_for_the_service() {
+fn restored_room_stays_declared_until_its_successor_takes_its_place() {
     const REMOVAL: &str = "no longer declared";
     scenario(async |cluster| {
         cluster.require(REQUIRED_CAPABILITIES)?;
@@ -107,7 +107,8 @@ fn restored_room_stays_declared_while_its_successor_waits_for_the_service() {
 
         kubectl(&["annotate", "mucs/chat", "warren.chat/paused-"]).await?;
         world.wait_for_condition("froom", "tea", "Ready", "True").await?;
-        ensure!(removals() == before + 2, "{}", operator.log());
+        let log = operator.log();
+        ensure!(removals() == before && log.matches("has replaced its predecessor").count() == 2, "{log}");
         Ok(())
     });
 }

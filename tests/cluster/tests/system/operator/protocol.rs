@@ -28,7 +28,7 @@ use super::world::{
 struct EarlierNode(AtomicUsize);
 
 impl Handler for EarlierNode {
-    async fn apply(&self, _: Object) -> Result<ApplyOutcome, CallError> {
+    async fn apply(&self, _: Object, _: Option<String>) -> Result<ApplyOutcome, CallError> {
         self.0.fetch_add(1, Ordering::Relaxed);
         Ok(ApplyOutcome::Done(Applied::New))
     }
