@@ -33,6 +33,7 @@ fn ship_reconnects_to_a_hub_that_is_restored_from_its_scheduled_dump() {
         let standby = World::new(cluster, "standby").await?;
         system.install().await?;
         with_logs(&[&hub, &ship, &standby], Box::pin(follow_page(&hub, &ship, &standby)).await).await?;
+        tokio::try_join!(hub.remove_site("chat"), ship.remove_site("chat"), standby.remove_site("chat"))?;
         system.uninstall().await?;
         tokio::try_join!(
             within(60, hub.delete()),
