@@ -10,7 +10,7 @@ pub struct CallRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct CallResponse {
-    #[prost(oneof = "call_response::Item", tags = "1, 2, 3")]
+    #[prost(oneof = "call_response::Item", tags = "1, 2, 3, 4")]
     pub item: ::core::option::Option<call_response::Item>,
 }
 /// Nested message and enum types in `CallResponse`.
@@ -25,6 +25,9 @@ pub mod call_response {
         Error(::prost::alloc::vec::Vec<u8>),
         #[prost(message, tag = "3")]
         Done(super::Done),
+        /// The bytes of a `Reply::Data`. Their JSON form would cost more than producing them.
+        #[prost(bytes, tag = "4")]
+        Data(::prost::alloc::vec::Vec<u8>),
     }
 }
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]

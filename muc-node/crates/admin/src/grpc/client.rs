@@ -84,6 +84,7 @@ impl Call {
         let response = self.responses.message().await.map_err(|status| self.target.explain(&status))?;
         match response.and_then(|it| it.item).ok_or_else(|| self.target.unavailable("the call ended early"))? {
             Item::Reply(json) => codec::decode_reply(&json).map(Some),
+            Item::Data(bytes) => Ok(Some(Reply::Data(bytes))),
             Item::Error(json) => Err(codec::decode_error(&json)),
             Item::Done(_) => Ok(None),
         }

@@ -14,7 +14,7 @@ use tonic::{Extensions, Response, Status};
 use super::proto::admin_server::{Admin, AdminServer};
 use super::proto::call_response::Item;
 use super::{FRAMING_BYTES, MAX_REPLY_BYTES, MAX_REQUEST_BYTES, codec, proto, protocol};
-use crate::{Error, ErrorKind, Replies, Request};
+use crate::{Error, ErrorKind, Replies, Reply, Request};
 
 /// The pause after a failure to accept a connection, which is usually a temporary shortage of file descriptors.
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(200);
@@ -90,9 +90,8 @@ impl<H: Handler> Admin for Adapter<H> {
             .unwrap_or_else(|error| stream::iter([Err(error)]).boxed());
         let responses = stream::unfold(Some(replies), |replies| async {
             let mut replies = replies?;
-            let encoded = replies.next().await.map(|reply| codec::encode("reply", &reply?, MAX_REPLY_BYTES));
-            let (item, rest) = match encoded {
-                Some(Ok(json)) => (Item::Reply(json), Some(replies)),
+            let (item, rest) = match replies.next().await.map(|reply| encode_reply(reply?)) {
+                Some(Ok(item)) => (item, Some(replies)),
                 Some(Err(error)) => (Item::Error(codec::encode_error(&error)), None),
                 None => (Item::Done(proto::Done {}), None),
             };
@@ -101,6 +100,13 @@ impl<H: Handler> Admin for Adapter<H> {
         let mut response = Response::new(responses.boxed());
         protocol::state(response.metadata_mut());
         Ok(response)
+    }
+}
+
+fn encode_reply(reply: Reply) -> Result<Item, Error> {
+    match reply {
+        Reply::Data(bytes) => codec::check_size("reply", bytes, MAX_REPLY_BYTES).map(Item::Data),
+        reply => codec::encode("reply", &reply, MAX_REPLY_BYTES).map(Item::Reply),
     }
 }
 
