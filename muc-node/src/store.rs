@@ -24,8 +24,8 @@ use warren_node::{Input, Node};
 use warren_room::{ReadId, Site, stored_config, undeclared_retention};
 use warren_store::files::Sweeper;
 use warren_store::{
-    Backend, Indexer, Limits, Ownership, Purger, Reader, Readers, RoomSummary, SubmitError, Submitter, Trimmer, Work,
-    Writer,
+    Backend, Indexer, Limits, Ownership, Purger, Reader, Readers, RoomSummary, SubmitError, Submitter, Summarizer,
+    Trimmer, Work, Writer,
 };
 
 use self::logged::Logged;
@@ -55,6 +55,7 @@ pub struct Store {
     trimmer: Trimmer,
     purger: Purger,
     indexer: Option<Indexer>,
+    summarizer: Option<Summarizer>,
     sweeper: Option<Sweeper>,
     clock_syncer: Option<Syncer>,
     deletions: Arc<DeletionTotals>,
@@ -92,9 +93,20 @@ pub struct Store {
 #[error("the store's writer thread has died; all acknowledged writes are durable, so restart the node")]
 pub struct WriterDied;
 
+fn start_summarizer(
+    url: &StoreUrl,
+    domain: &str,
+    health: &Health,
+    is_responsible: impl Fn() -> bool + Send + 'static,
+) -> anyhow::Result<Summarizer> {
+    let summary = url.log_summary()?.within(health.store().bulk_space());
+    Summarizer::start(summary, domain.to_owned(), is_responsible)
+        .context("cannot start the thread that summarises the room logs")
+}
+
 impl Store {
     /// Starts the threads for the rooms of `domain`. Also returns the channel that receives their results. The
-    /// threads for the search index, for files and for the site's time connect to `url`, and do not run without it.
+    /// threads for the indexes, for files and for the site's time connect to `url`, and do not run without it.
     /// Blocks.
     ///
     /// # Errors
@@ -166,6 +178,7 @@ impl Store {
         let owns_first_shard = move || epochs.lock().unwrap_or_else(PoisonError::into_inner).of(Shard(0)).is_some();
         let purger = Purger::start(purge_reader, submitter.clone(), PURGE_INTERVAL, owns_first_shard.clone())
             .context("cannot start the thread that purges destroyed rooms")?;
+        let summarizer = url.map(|url| start_summarizer(url, domain, &health, owns_first_shard.clone())).transpose()?;
         let files = url.map(StoreUrl::files).transpose()?;
         let sweeper = files.map(|files| Sweeper::start(files, expiry_time, owns_first_shard)).transpose();
         let sweeper = sweeper.context("cannot start the thread that deletes ended files")?;
@@ -180,6 +193,7 @@ impl Store {
                 trimmer,
                 purger,
                 indexer,
+                summarizer,
                 sweeper,
                 clock_syncer,
                 deletions,
@@ -327,6 +341,9 @@ impl Store {
         self.purger.stop();
         if let Some(indexer) = self.indexer {
             indexer.stop();
+        }
+        if let Some(summarizer) = self.summarizer {
+            summarizer.stop();
         }
         if let Some(sweeper) = self.sweeper {
             sweeper.stop();

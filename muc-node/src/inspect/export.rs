@@ -3,24 +3,27 @@
 mod account;
 pub(super) mod files;
 
-use std::collections::{BTreeMap, BTreeSet, btree_set};
+use std::collections::{BTreeSet, btree_set};
 
 use jid::BareJid;
 use serde::Serialize;
 use warren_admin::{Error, ErrorKind, Progress, Reply};
 use warren_model::files::{FileId, FileQuery};
-use warren_model::{Affiliation, AffiliationRow, Ban, LogRow, RoomConfig, RoomId, Seq};
+use warren_model::log_summary::{Filter, Tag};
+use warren_model::{Affiliation, AffiliationRow, Ban, LogKind, LogRow, RoomConfig, RoomId, Seq};
 use warren_room::ids::Keys;
 use warren_room::payload::Payload;
 use warren_room::stored_config;
-use warren_store::Reader;
+use warren_store::{Reader, StoreError};
 
 use self::files::Queue;
 use super::entry::Entry;
 use super::{Listing, domain, no_such_room, store_error};
 use crate::args::ensure_single_user;
 use crate::store::StoreUrl;
-use crate::store::queries::{self, Author, all_rooms, imported_occupant_id, load_room, next_page, uploads};
+use crate::store::queries::{
+    self, Author, all_rooms, imported_occupant_id, load_room, next_filtered_page, next_page, uploads,
+};
 
 /// The number of rooms between two progress reports.
 const PROGRESS_STEP_ROOMS: usize = 100;
@@ -171,7 +174,8 @@ impl Export {
             keys,
             after: Seq(0),
             nicks: BTreeSet::new(),
-            unattributed: BTreeMap::new(),
+            is_counting: false,
+            unattributed: 0,
         });
         Ok(records)
     }
@@ -217,10 +221,10 @@ impl Listing for Export {
             return Ok(Some(records));
         }
         if let Some(room) = &mut self.current {
-            if room.queue_page(store, self.is_user.then_some(&self.subject), &mut self.queue)? {
-                return self.next_page(store);
+            if room.queue_page(store, self.is_user.then_some(&self.subject), &mut self.queue).map_err(store_error)? {
+                return Ok(Some(Vec::new()));
             }
-            self.unattributed += room.unattributed_messages();
+            self.unattributed += room.unattributed;
             self.current = None;
         }
         if let Some(jid) = self.remaining_rooms.next() {
@@ -245,40 +249,63 @@ struct RoomExport {
     config: RoomConfig,
     keys: Keys,
     after: Seq,
-    /// The nicknames in the exported entries.
+    /// The nicknames in the exported entries of a user.
     nicks: BTreeSet<Box<str>>,
-    /// The number of entries without a known author, by nickname.
-    unattributed: BTreeMap<Box<str>, usize>,
+    /// Whether the export is in its second pass, which counts the entries with those nicknames and no known author.
+    is_counting: bool,
+    unattributed: usize,
 }
 
 impl RoomExport {
     /// Queues the next page of the room log, or only the entries of `user` in it. Returns `false` at the end.
-    ///
-    /// Files precede their messages, so that a truncated export has the files of all its messages.
-    fn queue_page(&mut self, store: &mut dyn Reader, user: Option<&BareJid>, queue: &mut Queue) -> Result<bool, Error> {
-        let after = self.after;
-        let Some(rows) = next_page(store, self.id, &mut self.after).map_err(store_error)? else { return Ok(false) };
-        let files =
-            store.files(FileQuery::Posted { room: self.id, after, through: self.after }).map_err(store_error)?;
-        let author = user.map(|user| Author::new(user, Some(&self.config)));
-        let mut records = Vec::new();
-        for row in rows {
-            if author.as_ref().is_none_or(|author| author.wrote(&row)) {
-                for file in files.iter().filter(|file| file.seq == Some(row.seq)) {
-                    queue.push_file(&self.jid, file);
-                }
-                records.push(line(&self.jid, log_record(&row, &self.keys)));
-                self.nicks.insert(row.nick);
-            } else if row.jid.is_none() && imported_occupant_id(&row).is_none() {
-                *self.unattributed.entry(row.nick).or_default() += 1;
-            }
+    fn queue_page(
+        &mut self,
+        store: &mut dyn Reader,
+        user: Option<&BareJid>,
+        queue: &mut Queue,
+    ) -> Result<bool, StoreError> {
+        let Some(user) = user else {
+            let Some(rows) = next_page(store, self.id, &mut self.after)? else { return Ok(false) };
+            return self.queue_rows(store, &rows, queue).map(|()| true);
+        };
+        if self.is_counting {
+            return self.count_unattributed(store);
         }
-        queue.push_records(records);
-        Ok(true)
+        let author = Author::new(user, Some(&self.config));
+        let Some(mut rows) = next_filtered_page(store, self.id, &mut self.after, author.filter())? else {
+            self.after = Seq(0);
+            self.is_counting = true;
+            return Ok(!self.nicks.is_empty());
+        };
+        rows.retain(|row| author.wrote(row));
+        self.nicks.extend(rows.iter().map(|row| row.nick.clone()));
+        self.queue_rows(store, &rows, queue).map(|()| true)
     }
 
-    fn unattributed_messages(&self) -> usize {
-        self.nicks.iter().filter_map(|nick| self.unattributed.get(nick)).sum()
+    /// A file directly precedes its message, so that a truncated export has the files of all its messages.
+    fn queue_rows(&self, store: &mut dyn Reader, rows: &[LogRow], queue: &mut Queue) -> Result<(), StoreError> {
+        let Some((first, last)) = rows.first().zip(rows.last()) else { return Ok(()) };
+        let after = Seq(first.seq.0.saturating_sub(1));
+        let files = store.files(FileQuery::Posted { room: self.id, after, through: last.seq })?;
+        let mut records = Vec::new();
+        for row in rows {
+            for file in files.iter().filter(|file| file.seq == Some(row.seq)) {
+                queue.push_records(std::mem::take(&mut records));
+                queue.push_file(&self.jid, file);
+            }
+            records.push(line(&self.jid, log_record(row, &self.keys)));
+        }
+        queue.push_records(records);
+        Ok(())
+    }
+
+    /// Counts one page. Returns `false` at the end.
+    fn count_unattributed(&mut self, store: &mut dyn Reader) -> Result<bool, StoreError> {
+        let filter = Filter::any_of(self.nicks.iter().map(|nick| Tag::nick(nick)));
+        let Some(rows) = next_filtered_page(store, self.id, &mut self.after, filter)? else { return Ok(false) };
+        let named = rows.iter().filter(|row| row.kind != LogKind::ExpiredVisits && self.nicks.contains(&row.nick));
+        self.unattributed += named.filter(|row| row.jid.is_none() && imported_occupant_id(row).is_none()).count();
+        Ok(true)
     }
 }
 

@@ -8,7 +8,7 @@ use jid::BareJid;
 use warren_admin::{Erased, Outcome, Reply, SiteErasure};
 use warren_model::{RoomId, RoomRow, RoomRows, Row, Seq};
 use warren_room::erasure::{
-    Erasure, Report, SiteState, erased_alert_rows, erased_on_call_row, listing_removal, request_rows,
+    Erasure, Pass, Report, SiteState, erased_alert_rows, erased_on_call_row, listing_removal, request_rows,
     stored_site_states,
 };
 use warren_room::store_tools::config_to_store;
@@ -17,7 +17,7 @@ use warren_store::{DESTROYED_DOMAIN, Reader, StoreError};
 
 use super::StoreUrl;
 use super::offline::{Offline, Target};
-use super::queries::{all_rooms, domain, load_room, next_page, rooms, service, uploads};
+use super::queries::{all_rooms, domain, load_room, next_filtered_page, rooms, service, uploads};
 use super::staging::{self, STAGING_DOMAIN};
 use crate::args::ensure_single_user;
 use crate::{accounts, clock};
@@ -282,14 +282,15 @@ fn erase_from_room(
     let mut config = stored_config(&room.config).unwrap_or_default();
     let mut erasure = Erasure::new(user.clone());
     let keys = warren_room::ids::Keys::of(&rows);
+    erasure.begin(&config, &keys, now);
 
     let mut after = Seq(0);
-    while let Some(page) = next_page(store.reader(), id, &mut after)? {
+    while let Some(page) = next_filtered_page(store.reader(), id, &mut after, erasure.filter(Pass::CollectNicks))? {
         erasure.collect_nicks(&page, &config, &keys);
     }
     let mut after = Seq(0);
     while erasure.has_entries()
-        && let Some(page) = next_page(store.reader(), id, &mut after)?
+        && let Some(page) = next_filtered_page(store.reader(), id, &mut after, erasure.filter(Pass::Redact))?
     {
         let redacted = erasure.redact_page(&page, jid, &config, now)?;
         store.write(id, jid, redacted.into_iter().map(Row::UpsertLog).collect())?;

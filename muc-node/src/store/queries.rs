@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use anyhow::Context;
 use jid::BareJid;
 use warren_model::files::{FileQuery, FileRow};
+use warren_model::log_summary::Filter;
 use warren_model::{
     Address, AffiliationRow, Body, BodySummary, LoadLimits, LogKind, LogRow, Object, Query, QueryResult, RoomId,
     RoomInstance, RoomRow, RoomRows, RoomSummary, Secret, Seq, ServiceConfig,
@@ -136,7 +137,7 @@ pub fn has_messages_of(store: &mut dyn Reader, room: RoomId, user: &BareJid) -> 
             && row.jid.as_ref().is_some_and(|it| it.to_bare() == *user)
     };
     let mut after = Seq(0);
-    while let Some(page) = next_page(store, room, &mut after)? {
+    while let Some(page) = next_filtered_page(store, room, &mut after, Author::new(user, None).filter())? {
         if page.iter().any(is_own) {
             return Ok(true);
         }
@@ -153,5 +154,22 @@ pub fn next_page(store: &mut dyn Reader, room: RoomId, after: &mut Seq) -> Resul
     let Some(last) = rows.last() else { return Ok(None) };
     *after = last.seq;
     rows.retain(|row| row.kind != LogKind::ExpiredVisits);
+    Ok(Some(rows))
+}
+
+/// Like [`next_page`], but may skip the entries that `filter` does not select. The page includes the entries that stand
+/// in for expired joins and leaves.
+///
+/// # Errors
+/// When the store cannot be read.
+pub fn next_filtered_page(
+    store: &mut dyn Reader,
+    room: RoomId,
+    after: &mut Seq,
+    filter: Filter,
+) -> Result<Option<Vec<LogRow>>, StoreError> {
+    let rows = store.filtered_page(room, *after, PAGE_SIZE, filter)?;
+    let Some(last) = rows.last() else { return Ok(None) };
+    *after = last.seq;
     Ok(Some(rows))
 }

@@ -10,10 +10,13 @@ use anyhow::{Context, bail};
 use clap::builder::{TypedValueParser, ValueParserFactory};
 use clap::error::ErrorKind;
 use clap::{Arg, Command};
+use warren_room::erasure::tags_of;
 use warren_room::search::terms_of;
 use warren_store::accounts::AccountStore;
 use warren_store::files::FileStore;
-use warren_store::{Options, Postgres, PostgresOptions, PostgresReader, Reader, SearchIndex, SqliteReader, StoreError};
+use warren_store::{
+    LogSummary, Options, Postgres, PostgresOptions, PostgresReader, Reader, SearchIndex, SqliteReader, StoreError,
+};
 
 /// How long a node that vanishes during a transaction on accounts or files blocks those of the other nodes. It is
 /// below their statement timeout.
@@ -167,6 +170,19 @@ impl StoreUrl {
                 Ok(SearchIndex::sqlite(path, Options { max_pages: *max_pages, ..Options::default() }, terms_of))
             }
             Self::Postgres(dsn) => SearchIndex::postgres(dsn, PostgresOptions::default(), terms_of),
+        }
+    }
+
+    /// Returns a connection that maintains the summaries of the room logs.
+    ///
+    /// # Errors
+    /// If the connection string is invalid.
+    pub fn log_summary(&self) -> Result<LogSummary, StoreError> {
+        match self {
+            Self::Sqlite { path, max_pages } => {
+                Ok(LogSummary::sqlite(path, Options { max_pages: *max_pages, ..Options::default() }, tags_of))
+            }
+            Self::Postgres(dsn) => LogSummary::postgres(dsn, PostgresOptions::default(), tags_of),
         }
     }
 

@@ -22,6 +22,7 @@ mod equal_sites;
 mod file_fleet;
 mod file_lifecycle;
 mod file_relay;
+mod filtered_scans;
 mod fleet_status;
 mod health;
 mod import;

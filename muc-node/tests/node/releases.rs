@@ -14,6 +14,7 @@ mod previous_alerts;
 mod previous_init;
 mod previous_node;
 mod previous_site;
+mod scans;
 mod system;
 mod upgraded;
 

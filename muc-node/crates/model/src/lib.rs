@@ -25,6 +25,7 @@ pub mod groups;
 pub mod ids;
 pub mod limits;
 mod link;
+pub mod log_summary;
 pub mod network;
 pub mod notification;
 pub mod object;

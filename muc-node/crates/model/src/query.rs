@@ -10,6 +10,7 @@ use crate::backlog::{DeletedBacklog, Owed};
 use crate::config::Retention;
 use crate::files::{FileQuery, FileRow, Usage};
 use crate::ids::{Batch, Epoch, Incarnation, Lane, Path, RoomId, Seq};
+use crate::log_summary::{Filter, Totals};
 use crate::object::{Object, ObjectSummary};
 use crate::rows::{AffiliationRow, LogKind, LogRow, PeeringRow, RecordRow, RoomRows, Tombstone};
 use crate::search::{Candidates, Lookup};
@@ -46,6 +47,18 @@ pub enum Query {
         after: Seq,
         /// Maximum number of rows.
         max: usize,
+    },
+    /// Like [`Query::Page`], but the page may begin later, as long as it skips no entry that `filter` selects. Its rows
+    /// are consecutive, so the caller must test each one. It is empty only if no selected entry remains.
+    FilteredPage {
+        /// The room.
+        room: RoomId,
+        /// The exclusive start position.
+        after: Seq,
+        /// Maximum number of rows.
+        max: usize,
+        /// The entries that the caller needs.
+        filter: Filter,
     },
     /// Like [`Query::Page`], for the catch-up of a federated room. Returns [`QueryResult::PeerPage`].
     PeerPage {
@@ -119,6 +132,12 @@ pub enum Query {
         after: Seq,
         /// Maximum number of rows.
         max: usize,
+    },
+    /// The size of a room's log up to some position, which spares retention from counting those rows. Returns
+    /// [`QueryResult::Totals`].
+    Totals {
+        /// The room.
+        room: RoomId,
     },
     /// What retention has deleted from a room's log, and what it must spare. Returns [`QueryResult::Trimmed`].
     Trimmed {
@@ -222,6 +241,8 @@ pub enum QueryResult {
     Owed(Owed),
     /// Row sizes in log order.
     RowSizes(Vec<RowSize>),
+    /// The size of a log.
+    Totals(Totals),
     /// What retention has deleted.
     Trimmed(Trimmed),
     /// A position in a room log.

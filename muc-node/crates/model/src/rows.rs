@@ -371,6 +371,11 @@ impl LogRow {
         }
     }
 
+    /// Whether the entry records an event on this site, but not who has caused it. An erasure leaves such entries.
+    pub fn is_local_without_author(&self) -> bool {
+        self.jid.is_none() && self.ingress.is_none() && self.kind != LogKind::ExpiredVisits
+    }
+
     /// Decodes the payload of [`LogKind::ExpiredVisits`].
     pub fn first_expired(payload: &[u8]) -> Option<Seq> {
         Some(Seq(u64::from_be_bytes(payload.try_into().ok()?)))

@@ -4,11 +4,14 @@
 //! Each erased entry keeps its position in the room log, its id and its time, so that the archive queries of clients
 //! and federated sites continue to work.
 
+mod tags;
+
 use std::collections::BTreeSet;
 use std::fmt;
 
 use jid::{BareJid, Jid};
 use serde::{Deserialize, Serialize};
+use warren_model::log_summary::{Filter, Tag};
 use warren_model::{Affiliation, AffiliationRow, LogKind, LogRow, RoomConfig, Seq, UnixMs};
 use warren_xmpp::{Content, El, ns};
 
@@ -18,6 +21,7 @@ use crate::ids::Keys;
 use crate::payload::{Message, Payload, RoleChange};
 use crate::store_tools::{Author, prosody_occupant_id};
 
+pub use self::tags::tags_of;
 pub use crate::feature::alert::erased_alert_rows;
 pub use crate::feature::erased_users::ErasedUsers;
 pub use crate::feature::on_call::erased_on_call_row;
@@ -27,8 +31,9 @@ pub use warren_federation::{SiteState, SiteStates};
 
 /// The erasure of a user from one room.
 ///
-/// An erasure takes two passes over the whole room log. Call [`Self::collect_nicks`] on each page, and then
-/// [`Self::redact_page`] on each page, oldest first.
+/// An erasure takes two passes over the room log, oldest entry first. Call [`Self::begin`], then [`Self::collect_nicks`]
+/// on each page, and then [`Self::redact_page`] on each page. Before a page, the store may skip the entries that
+/// [`Self::filter`] does not select at that moment.
 ///
 /// That order makes it safe to repeat an interrupted erasure. Some entries name the user only by nick, for example as
 /// the moderator of a kick. A later entry always links that nick to the user's JID, and is redacted later. A repeated
@@ -49,7 +54,38 @@ pub struct Erasure {
     /// The latest time of the user's entries. It is in the future if the clock was set back since.
     #[serde(default)]
     latest_at: UnixMs,
+    #[serde(default)]
+    started_at: UnixMs,
     report: Report,
+}
+
+/// A pass of an [`Erasure`] over the room log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Pass {
+    /// See [`Erasure::collect_nicks`].
+    CollectNicks,
+    /// See [`Erasure::redact_page`].
+    Redact,
+}
+
+/// How a removal names its moderator (XEP-0425). An imported moderation may have only a nickname.
+enum Moderator {
+    OccupantId(String),
+    Nick(String),
+}
+
+impl Moderator {
+    /// Reads the element `name` in `xml`.
+    fn named_in(xml: &[u8], name: &str) -> Option<Self> {
+        let content = Content::parse(xml).ok()?;
+        let details = content.find(name, ns::RETRACT)?.children();
+        let moderated = details.find("moderated", ns::MODERATE)?;
+        let children = moderated.children();
+        if let Some(id) = children.find("occupant-id", ns::OCCUPANT_ID).and_then(|element| element.attr("id")) {
+            return Some(Self::OccupantId(id.into()));
+        }
+        Some(Self::Nick(Jid::new(&moderated.attr("by")?).ok()?.resource()?.as_str().to_owned()))
+    }
 }
 
 /// The result of an [`Erasure`].
@@ -91,6 +127,7 @@ impl Erasure {
             occupant_ids: BTreeSet::new(),
             has_moderated: false,
             latest_at: UnixMs(0),
+            started_at: UnixMs(0),
             report: Report::default(),
         }
     }
@@ -106,11 +143,31 @@ impl Erasure {
         &self.user
     }
 
-    /// Records the user's nicknames and occupant ids in one page of the room log.
-    pub fn collect_nicks(&mut self, page: &[LogRow], config: &RoomConfig, keys: &Keys) {
+    /// Computes the user's occupant ids in the room.
+    pub fn begin(&mut self, config: &RoomConfig, keys: &Keys, now: UnixMs) {
+        self.started_at = now;
         self.occupant_ids.extend([false, true].map(|is_remote| keys.occupant_id(&self.user, is_remote)));
         self.occupant_ids
             .extend(config.owners.occupant_id_salt.as_ref().map(|salt| prosody_occupant_id(salt, &self.user)));
+    }
+
+    /// The entries that can affect `pass` from the current position on.
+    pub fn filter(&self, pass: Pass) -> Filter {
+        let ids = self.occupant_ids.iter().map(|id| Tag::occupant_id(id));
+        let mut filter = Filter::any_of(ids.chain([Tag::author(self.user.as_str())]));
+        match pass {
+            // An earlier time has no effect on `until`.
+            Pass::CollectNicks => filter.authorless_after = Some(self.started_at),
+            Pass::Redact => filter.tags.extend(self.nicks.iter().map(|nick| Tag::nick(nick))),
+        }
+        if !self.nicks_of_others.is_empty() {
+            filter.tags.push(Tag::EXPIRED_VISITS);
+        }
+        filter
+    }
+
+    /// Records the user's nicknames and further occupant ids in one page of the room log.
+    pub fn collect_nicks(&mut self, page: &[LogRow], config: &RoomConfig, keys: &Keys) {
         let author = Author::new(&self.user, Some(config));
         for row in page.iter().filter(|row| author.wrote(row)) {
             if let Some(Payload::Nick(change)) = Payload::decode(&row.payload) {
@@ -130,12 +187,12 @@ impl Erasure {
             };
         }
         // An interrupted erasure may already have removed the author from an entry.
-        let may_be_own = |row: &&LogRow| author.wrote(row) || row.jid.is_none() && row.ingress.is_none();
+        let may_be_own = |row: &&LogRow| author.wrote(row) || row.is_local_without_author();
         self.latest_at = page.iter().filter(may_be_own).map(|row| row.sent_at).fold(self.latest_at, UnixMs::max);
     }
 
     /// The time up to which other sites must erase the user's messages.
-    pub(crate) fn until(&self, now: UnixMs) -> UnixMs {
+    pub fn until(&self, now: UnixMs) -> UnixMs {
         self.latest_at.max(now)
     }
 
@@ -255,18 +312,12 @@ impl Erasure {
         }
     }
 
-    /// Whether the element `name` in `xml` names the user as a moderator (XEP-0425). An imported moderation
-    /// may have only a nickname.
+    /// Whether the element `name` in `xml` names the user as a moderator.
     fn is_moderator_in(&self, xml: &[u8], name: &str) -> bool {
-        let content = Content::parse(xml).unwrap_or_default();
-        let details = content.find(name, ns::RETRACT).map_or_default(|element| element.children());
-        let Some(moderated) = details.find("moderated", ns::MODERATE) else { return false };
-        let children = moderated.children();
-        if let Some(id) = children.find("occupant-id", ns::OCCUPANT_ID).and_then(|element| element.attr("id")) {
-            return self.occupant_ids.contains(&*id);
-        }
-        let by = moderated.attr("by").and_then(|by| Jid::new(&by).ok());
-        by.is_some_and(|by| by.resource().is_some_and(|nick| self.nicks.contains(nick.as_str())))
+        Moderator::named_in(xml, name).is_some_and(|moderator| match moderator {
+            Moderator::OccupantId(id) => self.occupant_ids.contains(id.as_str()),
+            Moderator::Nick(nick) => self.nicks.contains(nick.as_str()),
+        })
     }
 
     /// Returns the room log entry with the user's data removed, or `None` if the entry contains no data of the user.

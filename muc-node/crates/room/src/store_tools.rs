@@ -5,6 +5,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use jid::BareJid;
 use sha2::Sha256;
 use warren_model::config::OccupantIdSalt;
+use warren_model::log_summary::{Filter, Tag};
 use warren_model::{LogRow, RoomConfig};
 use warren_xmpp::{Content, ns};
 
@@ -65,6 +66,12 @@ impl<'a> Author<'a> {
     pub fn new(user: &'a BareJid, config: Option<&RoomConfig>) -> Self {
         let salt = config.and_then(|config| config.owners.occupant_id_salt.as_ref());
         Self { user, imported_occupant_id: salt.map(|salt| prosody_occupant_id(salt, user)) }
+    }
+
+    /// Selects every entry for which [`Self::wrote`] is true.
+    pub fn filter(&self) -> Filter {
+        let imported = self.imported_occupant_id.as_deref().map(Tag::occupant_id);
+        Filter::any_of(imported.into_iter().chain([Tag::author(self.user.as_str())]))
     }
 
     /// Whether the entry records a message or an action of this user.

@@ -41,6 +41,7 @@
 use jid::BareJid;
 use warren_model::backlog::Owed;
 use warren_model::files::{FileId, FileQuery, FileRow, Usage, Variant};
+use warren_model::log_summary::{Filter, Totals};
 use warren_model::recovery::RecoveryRecord;
 use warren_model::{
     Batch, Lane, LogRow, Object, ObjectSummary, Path, PeeringRow, RoomId, RoomRows, Secret, Seq, ServiceBans, UnixMs,
@@ -68,6 +69,7 @@ mod reader;
 mod search;
 mod sql;
 mod sqlite;
+mod summary;
 mod trimmer;
 mod types;
 mod visits;
@@ -98,6 +100,7 @@ pub use search::{Indexer, SearchIndex, TermsOf};
 
 pub use sql::destroy::{DESTROYED_DOMAIN, PURGE_ROWS};
 pub use sqlite::{FileUsage, Options, Sqlite, SqliteReader};
+pub use summary::{LogSummary, Summarizer};
 pub use trimmer::{Deleted, RetentionLookup, TrimObserver, Trimmer, plan_trim};
 pub use types::{Ownership, ROW_OVERHEAD_BYTES, Resolved, Span};
 pub use work::{VisitRun, Work, estimated_row_bytes};
@@ -136,6 +139,22 @@ pub trait Reader: Send {
     /// Reads up to `max` log rows after the position `after` ([`Query::Page`]).
     fn page(&mut self, room: RoomId, after: Seq, max: usize) -> Result<Vec<LogRow>, StoreError> {
         answer!(self, Query::Page { room, after, max }, QueryResult::Log(rows) => rows)
+    }
+
+    /// Like [`Self::page`], but may skip the rows that `filter` does not select ([`Query::FilteredPage`]).
+    fn filtered_page(
+        &mut self,
+        room: RoomId,
+        after: Seq,
+        max: usize,
+        filter: Filter,
+    ) -> Result<Vec<LogRow>, StoreError> {
+        answer!(self, Query::FilteredPage { room, after, max, filter }, QueryResult::Log(rows) => rows)
+    }
+
+    /// Reads the size of a room's log up to some position ([`Query::Totals`]).
+    fn totals(&mut self, room: RoomId) -> Result<Totals, StoreError> {
+        answer!(self, Query::Totals { room }, QueryResult::Totals(totals) => totals)
     }
 
     /// Reads the size and delivery state of up to `max` log rows after the position `after`, for retention.

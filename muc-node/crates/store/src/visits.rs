@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use warren_model::log_summary::Totals;
 use warren_model::{LogKind, RoomId, Seq, UnixMs};
 
 use crate::holds::{BacklogLookup, Holds};
@@ -30,6 +31,19 @@ pub(crate) struct Visits {
 }
 
 impl Visits {
+    /// The progress in the part of a log that `totals` covers.
+    pub(crate) fn resume(reader: &mut dyn Reader, room: RoomId, totals: &Totals) -> Result<Self, StoreError> {
+        let done = totals.first_visit.map_or(totals.through, |(seq, _)| Seq(seq.0.saturating_sub(1)));
+        let mut visits = Self { done, oldest: totals.first_visit, ..Self::default() };
+        // The entry at `done` may stand in for a run that the next visit continues.
+        if let Some(before) = done.0.checked_sub(1)
+            && let Some(row) = reader.row_sizes(room, Seq(before), 1)?.first().filter(|row| row.seq == done)
+        {
+            visits.pass(row);
+        }
+        Ok(visits)
+    }
+
     /// Notes the next entry of the log.
     pub(crate) fn add_row(&mut self, row: &RowSize) {
         match row.kind {

@@ -1,4 +1,4 @@
-//! Tests that `erase` also deletes the leftover data of destroyed rooms and of interrupted imports.
+//! Tests `erase` on a store without a node.
 
 use std::path::Path;
 
@@ -7,6 +7,7 @@ use warren_model::{
     Body, Epoch, Generation, Incarnation, LogKind, LogRow, Object, ObjectKind, ObjectName, RoomId, RoomInstance,
     RoomRow, RoomWrite, Row, Secret, Seq, Shard, UnixMs, WriteId,
 };
+use warren_room::payload::{Join, Leave, Payload};
 use warren_store::{Backend, DESTROYED_DOMAIN, Options, Ownership, PURGE_ROWS, Reader, Sqlite, Work};
 
 use crate::common::{BOB, CommandOutput, run};
@@ -19,7 +20,7 @@ pub const LEFTOVER_ROOMS: [(RoomId, &str, usize); 3] = [
     (RoomId(3), "staged@import.invalid", PURGE_ROWS + 1),
 ];
 
-fn service() -> Work {
+pub fn service() -> Work {
     let object = Object {
         name: ObjectName { kind: ObjectKind::MucService, namespace: "default".into(), name: "chat".into() },
         uid: "chat".into(),
@@ -104,6 +105,37 @@ fn erase_deletes_destroyed_and_staged_rooms_on_sqlite() {
     populate(Sqlite::open(&path, Options::default()).unwrap());
     let reader = warren_store::SqliteReader::open_read_only(&path).unwrap();
     check_leftover_rooms_are_deleted(&format!("sqlite:{}", path.display()), reader);
+}
+
+#[test]
+fn erase_finds_a_kick_under_a_nickname_that_has_returned_to_the_user_unrecorded() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("rooms.db");
+    let mut store = Sqlite::open(&path, Options::default()).unwrap();
+    let Ownership { epoch, lane, .. } = store.take_over(Incarnation(1), UnixMs(1)).unwrap();
+    let room = RoomId(1);
+    let jid = BareJid::new("attic@rooms.wonderland.lit").unwrap();
+    let mut rows = room_rows(room, &jid, epoch, 4);
+    let [_, _, Row::Log(join), Row::Log(expired), Row::Log(kick)] = &mut rows[..] else { panic!() };
+    // Another user takes Bob's nickname. That user's leave and Bob's return have expired.
+    let other = Some(Jid::new("carol@wonderland.lit/desk").unwrap());
+    let payload = Payload::Join(Join::default()).encode();
+    *join = LogRow { kind: LogKind::Join, jid: other.clone(), payload, ..join.clone() };
+    let payload = 3_u64.to_be_bytes().into();
+    *expired = LogRow { kind: LogKind::ExpiredVisits, jid: None, nick: "".into(), payload, ..expired.clone() };
+    let payload = Payload::Leave(Leave { actor: Some("Bob".into()), ..Leave::default() }).encode();
+    *kick = LogRow { kind: LogKind::Leave, jid: other, nick: "Carol".into(), payload, ..kick.clone() };
+    let Row::Log(own) = &mut rows[1] else { panic!() };
+    own.payload = Payload::Message(warren_room::payload::Message::default()).encode();
+    let write =
+        RoomWrite { write_id: WriteId(0), room, shard: Shard::of(&jid), epoch, fresh: true, routed: None, rows };
+    store.commit(lane, &[service(), Work::Room(write)]).unwrap();
+    drop(store);
+
+    let erased = erase_bob(&format!("sqlite:{}", path.display()), &["--yes"]);
+    assert_eq!(erased.code, 0, "{}", erased.err);
+    let kick = warren_store::SqliteReader::open_read_only(&path).unwrap().page(room, Seq(3), 1).unwrap();
+    assert_eq!(Payload::decode(&kick[0].payload), Some(Payload::Leave(Leave::default())));
 }
 
 mod system {

@@ -96,3 +96,8 @@ async fn migration_lifts_the_default_limits_on_postgres() {
 async fn migration_finds_exactly_the_rooms_with_hidden_texts_on_postgres() {
     check_hidden_texts_are_found("0bb0108a/postgres").await;
 }
+
+#[test]
+fn erasure_and_export_of_released_stores_equal_a_full_scan() {
+    super::scans::check_dumps(|name| !super::scans::is_last_sqlite(name));
+}

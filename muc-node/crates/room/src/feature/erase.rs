@@ -12,7 +12,7 @@ use warren_xmpp::{El, MessageType, StanzaWriter};
 
 use super::{affiliation, alert, command, on_call, retract};
 use crate::command::{Error, Response};
-use crate::erasure::Erasure;
+use crate::erasure::{Erasure, Pass};
 use crate::payload::Payload;
 use crate::room::Room;
 
@@ -45,12 +45,6 @@ struct Scan {
     end: Seq,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Pass {
-    CollectNicks,
-    Redact,
-}
-
 impl EraseStep {
     /// The first step, which removes the user's sessions.
     pub fn first(user: BareJid) -> Self {
@@ -59,7 +53,8 @@ impl EraseStep {
 
     /// The query whose result the caller must pass to [`Self::set_page`] before the room executes the step.
     pub fn query(&self) -> Option<Query> {
-        self.scan.map(|scan| Query::Page { room: scan.room, after: scan.after, max: PAGE_ROWS })
+        let Scan { room, pass, after, .. } = self.scan?;
+        Some(Query::FilteredPage { room, after, max: PAGE_ROWS, filter: self.erasure.filter(pass) })
     }
 
     /// Supplies the result of [`Self::query`].
@@ -89,6 +84,7 @@ pub(super) fn run(room: &mut Room, step: &EraseStep) -> Result<Response, Error> 
         |erasure, scan| Ok(Response::Erasing(Box::new(EraseStep { erasure, scan: Some(scan), page: Vec::new() })));
     let Some(scan) = step.scan else {
         remove_sessions(room, &mut erasure);
+        erasure.begin(room.info.config(), room.info.keys(), room.outbox.now().wall);
         let scan = Scan { room: room.info.id(), pass: Pass::CollectNicks, after: Seq(0), end: room.log.head() };
         room.federation().sequence().begin_held_erasure(erasure.user(), scan.end);
         return next(erasure, scan);

@@ -146,7 +146,7 @@ impl RoomHarness {
     }
 
     fn run_erase_step(&mut self, mut step: EraseStep) -> (Response, Effects) {
-        if let Some(QueryResult::Log(page)) = step.query().map(|query| self.store.run_query(&query)) {
+        if let Some(QueryResult::Log(page)) = step.query().map(|query| self.run_query(&query)) {
             step.set_page(page);
         }
         self.command(&RoomCommand::Erase(Box::new(step))).unwrap()
@@ -195,7 +195,7 @@ impl RoomHarness {
             page = Some((*max, *backwards));
             *max += self.hidden_rows.len();
         }
-        let mut answer = self.store.run_query(&query);
+        let mut answer = self.run_query(&query);
         if let QueryResult::Log(rows) = &mut answer {
             rows.retain(|row| !self.hidden_rows.contains(&row.seq));
             match page {
@@ -205,6 +205,18 @@ impl RoomHarness {
             }
         }
         Some(Input::Answer { read, answer })
+    }
+
+    /// Unlike the model, this begins a filtered page at the next selected entry, as a database may.
+    fn run_query(&self, query: &Query) -> QueryResult {
+        let Query::FilteredPage { room, after, max, filter } = query else { return self.store.run_query(query) };
+        let is_selected = |row: &LogRow| filter.selects(row, warren_room::erasure::tags_of);
+        let rest = (0..).scan(*after, |after, _| {
+            let page = self.store.page(*room, *after, *max);
+            *after = page.last()?.seq;
+            Some(page)
+        });
+        QueryResult::Log(rest.flatten().skip_while(|row| !is_selected(row)).take(*max).collect())
     }
 
     /// Answers all pending reads, including those that the answers cause.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use jid::BareJid;
 use warren_model::amendment::{Key, MAX_AMENDMENT_ROWS, Related};
+use warren_model::log_summary::Totals;
 use warren_model::query::Trimmed;
 use warren_model::search::{Candidates, Lookup};
 use warren_model::{
@@ -41,7 +42,11 @@ impl Model {
                     .cloned()
                     .map(Box::new),
             },
-            Query::Page { room, after, max } => QueryResult::Log(self.page(*room, *after, *max)),
+            // The model has no tags, and skips nothing.
+            Query::Page { room, after, max } | Query::FilteredPage { room, after, max, .. } => {
+                QueryResult::Log(self.page(*room, *after, *max))
+            }
+            Query::Totals { room } => QueryResult::Totals(self.totals(*room)),
             Query::PeerPage { room, peer, after, max } => QueryResult::PeerPage {
                 rows: self.page(*room, *after, *max),
                 deleted: self.rooms.get(room).and_then(|room| room.deleted_backlogs.get(peer.as_str())).copied(),
@@ -237,6 +242,20 @@ impl Model {
                 undelivered: *seq >= undelivered || spans.iter().any(|span| (span.first..=span.last).contains(seq)),
             })
             .collect()
+    }
+
+    fn totals(&self, id: RoomId) -> Totals {
+        let Some(room) = self.rooms.get(&id) else { return Totals::default() };
+        let mut totals = Totals::default();
+        for row in room.log.values().filter(|row| row.seq != room.row.subject_seq) {
+            totals.through = row.seq;
+            totals.messages += u64::from(row.kind == LogKind::Message);
+            totals.bytes += counted_bytes(row);
+            if matches!(row.kind, LogKind::Join | LogKind::Leave) {
+                totals.first_visit.get_or_insert((row.seq, row.at));
+            }
+        }
+        totals
     }
 
     fn trimmed(&self, id: RoomId) -> Trimmed {

@@ -132,6 +132,7 @@ pub fn push_calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'
     push_by_address(&segment.peerings, DELETE_PEERINGS, &PEERING, out);
     push_by_address(&segment.records, DELETE_RECORDS, &RECORD, out);
     out.extend(log(&LOG, lane, segment.log.iter().copied()));
+    out.extend(fill_gaps(lane, segment));
     out.extend(log(&PAST, lane, segment.past.iter().map(|((room, _), entry)| (*room, *entry))));
     for (room, id, change) in &segment.files {
         out.extend(files::change(*room, id, change).into_iter().map(Call::from));
@@ -183,6 +184,13 @@ fn push_by_address<'a>(
 ) {
     out.extend(bind_arrays(delete, deleted(changes).map(|(room, address)| [room.0.into(), address.into()])));
     out.extend(bind_arrays(insert, written(changes).map(|((room, _), fields)| row([room.0.into()], fields))));
+}
+
+fn fill_gaps<'a>(lane: Lane, segment: &'a Segment<'a>) -> Option<Call<'a>> {
+    let positions = segment.past.keys().map(|(room, seq)| [room.value(), seq.value()]);
+    let mut call = bind_arrays(super::archive::FILL_GAPS, positions)?;
+    call.params.push(Box::new(int(lane.0)));
+    Some(call)
 }
 
 fn log<'a>(sql: &'static str, lane: Lane, entries: impl Iterator<Item = (RoomId, &'a LogRow)>) -> Option<Call<'a>> {

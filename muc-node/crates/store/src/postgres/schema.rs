@@ -90,6 +90,7 @@ const STEPS: &[Step] = &[
         ..Step::new("index corrections, reactions and removals", AMENDMENTS)
     },
     migration::OUTDATE_SEARCH_INDEX,
+    super::archive::STEP,
 ];
 
 fn latest_schema() -> u32 {

@@ -40,6 +40,10 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
     Ok(match query {
         Query::Room { jid, limits: window } => load_room(db, jid, *window)?,
         Query::Page { room, after, max } => QueryResult::Log(select_all(db, page(*room, *after, *max), LogRow::read)?),
+        Query::FilteredPage { room, after, max, filter } => {
+            QueryResult::Log(crate::summary::read::filtered_page(db, *room, *after, *max, filter)?)
+        }
+        Query::Totals { room } => QueryResult::Totals(crate::summary::read::totals(db, *room)?),
         Query::PeerPage { room, peer, after, max } => {
             let statements = [
                 plain(D::SNAPSHOT),
@@ -135,7 +139,7 @@ pub fn plain(sql: &'static str) -> Statement<'static> {
     Statement::new(sql, [])
 }
 
-fn select<D: Database, const N: usize>(db: &mut D, all: [Statement<'_>; N]) -> Result<[Vec<Columns>; N], D::Error> {
+pub fn select<D: Database, const N: usize>(db: &mut D, all: [Statement<'_>; N]) -> Result<[Vec<Columns>; N], D::Error> {
     Ok(db.select(all.into())?.try_into().map_err(|_| Corrupt("a statement returned no result".to_owned()))?)
 }
 
@@ -249,7 +253,7 @@ fn load_room<D: Database>(db: &mut D, jid: &BareJid, window: LoadLimits) -> Resu
     Ok(QueryResult::Room { rows: Some(Box::new(rows)), object, tombstone: None })
 }
 
-fn page(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
+pub fn page(room: RoomId, after: Seq, max: usize) -> Statement<'static> {
     let sql = LogRow::select(
         "AND seq > ?2 AND seq <= (SELECT max(seq) FROM (SELECT seq, sum(bytes) OVER (ORDER BY seq) - bytes AS before \
          FROM (SELECT seq, length(payload) AS bytes FROM log WHERE room = ?1 AND seq > ?2 ORDER BY seq LIMIT ?3) \

@@ -5,6 +5,7 @@
 //! becomes the sole owner of the whole store ([`Backend::take_over`]).
 
 mod accounts;
+pub(crate) mod archive;
 mod files;
 mod lock;
 mod read;

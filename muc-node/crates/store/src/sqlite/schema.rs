@@ -77,6 +77,7 @@ const STEPS: &[Step] = &[
         ..Step::new("index corrections, reactions and removals", AMENDMENTS)
     },
     migration::OUTDATE_SEARCH_INDEX,
+    super::archive::STEP,
 ];
 
 /// Returns the schema version after all `STEPS`.

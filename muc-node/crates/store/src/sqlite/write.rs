@@ -257,7 +257,10 @@ impl GroupWriter<'_> {
                 self.spans.extend(room, l.seq);
                 Ok(())
             }
-            Row::UpsertLog(l) => self.insert_entry(&PAST, id, l),
+            Row::UpsertLog(l) => {
+                self.run(super::archive::FILL_GAP, [id, int(l.seq.0), self.lane, self.batch])?;
+                self.insert_entry(&PAST, id, l)
+            }
             Row::FmucKey(k) => self.insert(&FMUC_KEY, [Value::Int(id)], k),
             Row::File(file, change) => self.execute_all(files::change(room, file, change)),
             Row::Delivered(remote) => {

@@ -13,6 +13,7 @@ mod lost_commits;
 mod queue;
 mod search;
 mod sqlite;
+mod summary;
 mod trimmer;
 mod writer;
 

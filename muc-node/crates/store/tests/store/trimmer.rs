@@ -14,8 +14,8 @@ use warren_model::{
 };
 use warren_store::conformance::rows::{NOW, message, peering, room, work};
 use warren_store::{
-    Backend, Deleted, Incarnation, Limits, Memory, Options, Ownership, Query, QueryResult, ROW_OVERHEAD_BYTES, Reader,
-    RetentionLookup, Sqlite, StoreError, Submitter, TrimObserver, Trimmer, Writer,
+    Backend, Deleted, Incarnation, Limits, LogSummary, Memory, Options, Ownership, Query, QueryResult,
+    ROW_OVERHEAD_BYTES, Reader, RetentionLookup, Sqlite, StoreError, Submitter, TrimObserver, Trimmer, Writer,
 };
 
 const UNLIMITED: Retention = Retention { max_age: None, max_messages: None, max_bytes: None };
@@ -513,4 +513,54 @@ fn pass_reads_only_rooms_over_their_limits_and_deletes_by_the_current_limit() {
     drop(passes);
     store.wait_for_remaining(&[19, 20]);
     trimmer.stop();
+}
+
+/// Counts the log rows that its queries return.
+struct CountingRows(Box<dyn Reader>, usize);
+
+impl Reader for CountingRows {
+    fn read(&mut self, query: &Query) -> Result<QueryResult, StoreError> {
+        let result = self.0.read(query)?;
+        if let QueryResult::RowSizes(rows) = &result {
+            self.1 += rows.len();
+        }
+        Ok(result)
+    }
+}
+
+#[test]
+fn new_owner_reads_only_what_the_summary_lacks_and_deletes_the_same_entries() {
+    let dir = TempDir::new().unwrap();
+    let path = dir.path().join("s.db");
+    let mut store = Store::new(Sqlite::open(&path, Options::default()).unwrap(), 1);
+    // The first visit has expired, and the second continues its run.
+    let old = NOW.minus(Duration::from_hours(8 * 24));
+    let entry = |seq| match seq {
+        3000 => LogRow { kind: LogKind::ExpiredVisits, payload: 2990_u64.to_be_bytes().into(), ..message(seq) },
+        3001 => LogRow { at: old, ..visit(seq) },
+        _ => message(seq),
+    };
+    write(&store, (1..2990).chain(3000..=3010).map(entry).map(Row::Log));
+    store.confirm_delivery();
+    // This waits for the confirmation too.
+    write(&store, []);
+    let summary = store.reader.room_summary("rooms.example", RoomId(1)).unwrap().unwrap();
+    let owner = (Shard(1), store.ownership.epoch);
+    let mut reader = CountingRows(store.readers.pop().unwrap(), 0);
+    let unreached = Retention { max_age: Some(Duration::from_hours(9000)), max_bytes: Some(1 << 30), ..messages(5000) };
+    let mut plan = || {
+        [UNLIMITED, unreached, messages(2900)].map(|retention| {
+            let backlogs: warren_store::BacklogLookup = Box::new(|_| None);
+            let work = warren_store::plan_trim(&mut reader, &summary, owner, (&retention, &backlogs), NOW).unwrap();
+            (work, std::mem::take(&mut reader.1))
+        })
+    };
+    let scanned = plan();
+    LogSummary::sqlite(path, Options::default(), |_| Vec::new()).catch_up("rooms.example").unwrap();
+    for (((work, rows), (expected, _)), max_rows) in plan().into_iter().zip(scanned).zip([20, 20, 600]) {
+        assert!(rows <= max_rows, "{rows} rows were read");
+        assert!(!work.is_empty());
+        assert_eq!(work, expected);
+    }
+    store.writer.stop().unwrap();
 }

@@ -2,11 +2,12 @@
 
 use jid::BareJid;
 use warren_federation::{ReadId, SiteState};
+use warren_model::log_summary::Filter;
 use warren_model::{LogKind, LogRow, Query, QueryResult, Seq};
 
 use super::Task;
-use crate::erasure::Erasure;
-use crate::feature::erase::{self, PAGE_ROWS, Pass};
+use crate::erasure::{Erasure, Pass};
+use crate::feature::erase::{self, PAGE_ROWS};
 use crate::federation::Topology;
 use crate::federation::removal::Removal;
 use crate::payload::Payload;
@@ -42,16 +43,18 @@ impl Removal<'_> {
         self.room.erasures().send_due_signals();
     }
 
-    fn start_erasure_scan(&mut self, key: BareJid, erasure: Erasure) {
+    fn start_erasure_scan(&mut self, key: BareJid, mut erasure: Erasure) {
+        erasure.begin(self.room.info.config(), self.room.info.keys(), self.room.outbox.now().wall);
         let end = self.room.log.head();
         self.room.sequence().begin_held_erasure(erasure.user(), end);
-        let read = Some(self.read_page_to_erase(Seq(0)));
+        let read = Some(self.read_page_to_erase(Seq(0), erasure.filter(Pass::CollectNicks)));
         self.room.peer_features.erasures.scan =
             Some(Scan { key, erasure, pass: Pass::CollectNicks, end, result: SiteState::Confirmed, read });
     }
 
-    fn read_page_to_erase(&mut self, after: Seq) -> ReadId {
-        self.room.outbox.query_store(Reader::Erasure, Query::Page { room: self.room.info.id(), after, max: PAGE_ROWS })
+    fn read_page_to_erase(&mut self, after: Seq, filter: Filter) -> ReadId {
+        let query = Query::FilteredPage { room: self.room.info.id(), after, max: PAGE_ROWS, filter };
+        self.room.outbox.query_store(Reader::Erasure, query)
     }
 
     /// Handles a page of the scan.
@@ -79,10 +82,10 @@ impl Removal<'_> {
         } else if erase::redact_page(self.room, &mut scan.erasure, page).is_err() {
             scan.result = SiteState::Failed;
         }
-        scan.read = next.map(|after| self.read_page_to_erase(after));
+        scan.read = next.map(|after| self.read_page_to_erase(after, scan.erasure.filter(scan.pass)));
         if next.is_none() && scan.pass == Pass::CollectNicks && scan.erasure.has_entries() {
             scan.pass = Pass::Redact;
-            scan.read = Some(self.read_page_to_erase(Seq(0)));
+            scan.read = Some(self.read_page_to_erase(Seq(0), scan.erasure.filter(scan.pass)));
         } else if next.is_none() {
             self.room.sequence().end_held_erasure(&user);
             if self.room.occupants.of_account(&user).next().is_none() {
