@@ -9,7 +9,7 @@ mod irc;
 mod load;
 mod present;
 pub mod previous;
-mod search;
+pub mod search;
 mod server;
 mod uploads;
 

@@ -4,6 +4,7 @@
 //! label of the form `a : b` names the two measurements. The exit status is 1 if a bound is violated.
 
 mod alerts;
+mod archive;
 mod cluster;
 mod codec;
 mod crowd;
@@ -115,13 +116,14 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the benchmarks named on the command line. Without arguments, runs all except [`alerts`], [`fleet`],
-/// [`office`], [`recovery`], [`scale`], and those of [`equal_sites`] and [`link`], which need root.
+/// Runs the benchmarks named on the command line. Without arguments, runs all except [`alerts`], [`archive`],
+/// [`fleet`], [`office`], [`recovery`], [`scale`], and those of [`equal_sites`] and [`link`], which need root.
 fn measure() -> Result<Vec<Bound>> {
     let names: Vec<String> = std::env::args().skip(1).collect();
     let mut known =
         vec!["codec", "room", "splice", "node", "hidden-joins", "cluster", "streams", "host", "crowd", "large-crowd"];
     known.extend(alerts::NAMES);
+    known.extend(archive::NAMES);
     known.extend(direct::NAMES);
     known.extend(direct::SEARCH_NAMES);
     known.extend(direct::PRESENT_NAMES);
@@ -166,6 +168,7 @@ fn measure() -> Result<Vec<Bound>> {
     }
     bounds.extend(direct::bounds(&wanted)?);
     bounds.extend(alerts::bounds(&names)?);
+    bounds.extend(archive::bounds(&names)?);
     bounds.extend(equal_sites::bounds(&names)?);
     bounds.extend(link::bounds(&names)?);
     bounds.extend(scale::bounds(&names)?);
