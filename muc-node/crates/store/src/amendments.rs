@@ -97,13 +97,15 @@ fn with_keys(dialect: &Dialect, room: RoomId, keys: &[Key]) -> Statement<'static
 pub struct Backfill {
     /// The SQL condition that `payload` has one of the [`MARKERS`].
     has_marker: &'static str,
+    /// The statement that follows the last page.
+    finish: Option<&'static str>,
     /// The last row that was read. `None` after the last page.
     after: Option<(RoomId, Seq)>,
 }
 
 impl Backfill {
-    pub fn start(has_marker: &'static str) -> Self {
-        Self { has_marker, after: Some((RoomId(0), Seq(0))) }
+    pub fn start(has_marker: &'static str, finish: Option<&'static str>) -> Self {
+        Self { has_marker, finish, after: Some((RoomId(0), Seq(0))) }
     }
 
     pub fn queries(&self) -> Option<Vec<Statement<'static>>> {
@@ -129,6 +131,9 @@ impl Backfill {
                 let sql = "UPDATE log SET amends = ?3 WHERE room = ?1 AND seq = ?2";
                 writes.push(Statement::new(sql, [room.0.into(), seq.0.into(), key.0.into()]));
             }
+        }
+        if self.after.is_none() {
+            writes.extend(self.finish.map(plain));
         }
         Ok(writes)
     }

@@ -2,12 +2,14 @@
 
 use ciborium::Value;
 use warren_model::amendment::{Key, MAX_AMENDMENT_ROWS, Related};
+use warren_model::files::{FileChange, FileId, FileQuery};
 use warren_model::{LogRow, RoomId, Row, Seq};
 
-use super::rows::{EPOCH, message, room, trim, work};
+use super::rows::{EPOCH, bare, message, room, trim, work};
 use super::{commit, positions, with_room};
 use crate::{ArchiveRef, Backend, MAX_LOG_PAGE_BYTES, Query, QueryResult};
 
+const FILE: FileId = FileId([1; 20]);
 const TOMBSTONE: &str = "<retracted xmlns='urn:xmpp:message-retract:1' id='x'/>";
 
 /// A message whose payload has these fields, in the room's encoding.
@@ -49,7 +51,8 @@ pub fn write_amendments(store: &mut dyn Backend) -> warren_model::Lane {
     ];
     rows.extend((8..=300).map(|seq| reaction(seq, "s2", "")));
     let other = vec![Row::Room(room(2, "other@rooms.example")), Row::Log(reaction(1, "s1", ""))];
-    commit(store, lane, &[work(1, rows.into_iter().map(Row::Log).collect()), work(2, other)]);
+    let file = Row::File(FILE, FileChange::Announce { source: bare("p@far.example"), seq: Seq(2) });
+    commit(store, lane, &[work(1, rows.into_iter().map(Row::Log).chain([file]).collect()), work(2, other)]);
     lane
 }
 
@@ -61,6 +64,17 @@ pub fn check_amendments(store: &mut dyn Backend) {
     assert_eq!(amending(store, Key::of_stanza_id("s2")), (8..=300).rev().collect::<Vec<_>>());
     let other = store.read(&Query::Related { room: RoomId(2), keys: vec![Key::of_stanza_id("s1")], refs: Vec::new() });
     assert!(matches!(other, Ok(QueryResult::Related(found)) if positions(&found.rows) == [1]));
+    assert!(has_file(store), "the correction keeps its file");
+}
+
+/// Checks that the file of [`write_amendments`] ends with the content of its correction.
+pub fn check_file_ends_with_its_correction(store: &mut dyn Backend, lane: warren_model::Lane) {
+    commit(store, lane, &[work(1, vec![Row::UpsertLog(entry(2, &[("content", ""), ("retracted", TOMBSTONE)]))])]);
+    assert!(!has_file(store));
+}
+
+fn has_file(store: &mut dyn Backend) -> bool {
+    !store.files(FileQuery::Posted { room: RoomId(1), after: Seq(1), through: Seq(2) }).expect("files").is_empty()
 }
 
 pub(super) fn index_of_amendments_follows_the_log(store: &mut dyn Backend) {

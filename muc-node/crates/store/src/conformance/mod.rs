@@ -20,7 +20,7 @@ use warren_model::{
     Shard, UnixMs, WriteId,
 };
 
-pub use self::amendments::{check_amendments, write_amendments};
+pub use self::amendments::{check_amendments, check_file_ends_with_its_correction, write_amendments};
 use self::rows::{
     ALL, EPOCH, NOW, StoreContents, affiliation, bare, key, message, object, occupant, peering, read_contents, room,
     trim, work, work_with_id,

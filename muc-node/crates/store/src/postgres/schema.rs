@@ -86,7 +86,7 @@ const STEPS: &[Step] = &[
     Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
     Step {
-        conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER))),
+        conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER, Some(ENABLE_TRIGGERS)))),
         ..Step::new("index corrections, reactions and removals", AMENDMENTS)
     },
     migration::OUTDATE_SEARCH_INDEX,
@@ -291,10 +291,13 @@ const ROUTED_SOURCE_INDEX: &str = "CREATE INDEX routed_source ON routed (source,
 
 // Finds an archived message by the id that another site gave it. Ids are at most 256 bytes long.
 const FOREIGN_IDS: &str = "CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL";
+// Filling the column must not end the files of corrections, and a trigger with a transition table cannot ignore a column.
 const AMENDMENTS: &str = "
+ALTER TABLE log DISABLE TRIGGER USER;
 ALTER TABLE log ADD COLUMN IF NOT EXISTS amends int8;
 CREATE INDEX IF NOT EXISTS log_amends ON log (room, amends, seq) WHERE amends IS NOT NULL;
 ";
+const ENABLE_TRIGGERS: &str = "ALTER TABLE log ENABLE TRIGGER USER";
 const HAS_AMENDMENT_MARKER: &str = "position('<replace'::bytea IN payload) > 0 \
     OR position('<reactions'::bytea IN payload) > 0 OR position('retract'::bytea IN payload) > 0";
 const RESERVED_NICK: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS nick text";

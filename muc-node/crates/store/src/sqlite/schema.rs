@@ -73,7 +73,7 @@ const STEPS: &[Step] = &[
     Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
     Step {
-        conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER))),
+        conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER, None))),
         ..Step::new("index corrections, reactions and removals", AMENDMENTS)
     },
     migration::OUTDATE_SEARCH_INDEX,
@@ -253,10 +253,15 @@ CREATE TABLE routed (
 const FOREIGN_IDS: &str = "
 CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL;
 ";
-// The trigger now ignores the new column. Otherwise, filling it would delete most of the search index key by key.
+// The triggers now ignore the new column. Otherwise, filling it would end the files of corrections, and delete most of
+// the search index key by key.
 const AMENDMENTS: &str = "
 ALTER TABLE log ADD COLUMN amends INTEGER;
 CREATE INDEX log_amends ON log (room, amends, seq) WHERE amends IS NOT NULL;
+DROP TRIGGER file_message_updated;
+CREATE TRIGGER file_message_updated AFTER UPDATE OF kind, jid, nick, payload ON log BEGIN
+    UPDATE file SET ended = true WHERE room = old.room AND seq = old.seq;
+END;
 DROP TRIGGER log_updated;
 CREATE TRIGGER log_updated AFTER UPDATE OF kind, jid, nick, payload ON log WHEN 1 IN (old.kind, new.kind) BEGIN
     UPDATE search_block SET stale = true, postings = NULL, terms = NULL

@@ -41,10 +41,14 @@ fn open_error(path: &Path) -> (StoreError, String) {
 fn migration_indexes_the_stored_amendments() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("rooms.db");
-    warren_store::conformance::write_amendments(&mut open(&path).unwrap());
-    let earlier = "DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; UPDATE meta SET schema = 43";
+    let lane = warren_store::conformance::write_amendments(&mut open(&path).unwrap());
+    let earlier = "DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; UPDATE meta SET schema = 43; \
+                   DROP TRIGGER file_message_updated; CREATE TRIGGER file_message_updated AFTER UPDATE ON log BEGIN \
+                   UPDATE file SET ended = true WHERE room = old.room AND seq = old.seq; END";
     Connection::open(&path).unwrap().execute_batch(earlier).unwrap();
-    warren_store::conformance::check_amendments(&mut open(&path).unwrap());
+    let mut store = open(&path).unwrap();
+    warren_store::conformance::check_amendments(&mut store);
+    warren_store::conformance::check_file_ends_with_its_correction(&mut store, lane);
 }
 
 #[test]

@@ -46,12 +46,13 @@ fn create_room(store: &mut Postgres) {
 #[test]
 fn migration_indexes_the_stored_amendments_and_can_be_repeated() {
     let (dsn, name) = database();
-    warren_store::conformance::write_amendments(&mut open(&dsn).unwrap());
+    let lane = warren_store::conformance::write_amendments(&mut open(&dsn).unwrap());
     sql(&name, "ALTER TABLE log DROP COLUMN amends");
     for _ in 0..2 {
         sql(&name, "UPDATE meta SET schema = 48");
         warren_store::conformance::check_amendments(&mut open(&dsn).unwrap());
     }
+    warren_store::conformance::check_file_ends_with_its_correction(&mut open(&dsn).unwrap(), lane);
 }
 
 #[test]
