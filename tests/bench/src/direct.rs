@@ -11,6 +11,7 @@ mod present;
 pub mod previous;
 pub mod search;
 mod server;
+mod small_rooms;
 mod uploads;
 
 use std::time::Duration;
@@ -22,8 +23,15 @@ use load::{Layout, Users};
 use server::{Product, Server};
 
 /// The names that select these benchmarks on the command line. The first selects all of them.
-pub const NAMES: [&str; 6] =
-    ["direct", "direct-everyday", "direct-cpu", "direct-latency", "direct-memory", "direct-isolation"];
+pub const NAMES: [&str; 7] = [
+    "direct",
+    "direct-everyday",
+    "direct-small-rooms",
+    "direct-cpu",
+    "direct-latency",
+    "direct-memory",
+    "direct-isolation",
+];
 /// The names of the benchmarks of the query for present states. The first selects all of them.
 pub const PRESENT_NAMES: [&str; 3] = ["present", "present-sqlite", "present-postgres"];
 /// The names of the search benchmarks. The first selects all of them.
@@ -49,7 +57,8 @@ const THROUGHPUT_CASES: [(&str, Layout, f64); 2] = [
 const THROUGHPUT_TIME: Duration = Duration::from_secs(5);
 
 pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
-    let [_, everyday, cpu, latency, memory, isolation] = NAMES.map(|name| wanted(name) || wanted(NAMES[0]));
+    let [_, everyday, small_rooms, cpu, latency, memory, isolation] =
+        NAMES.map(|name| wanted(name) || wanted(NAMES[0]));
     let [_, sqlite, postgres, indexing] = SEARCH_NAMES.map(|name| wanted(name) || wanted(SEARCH_NAMES[0]));
     let [_, sqlite_present, postgres_present] = PRESENT_NAMES.map(|name| wanted(name) || wanted(PRESENT_NAMES[0]));
     let [_, sqlite_uploads, postgres_uploads] = UPLOAD_NAMES.map(|name| wanted(name) || wanted(UPLOAD_NAMES[0]));
@@ -59,6 +68,9 @@ pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
         if everyday {
             bounds.push(everyday::one_in_flight().await?);
             bounds.push(everyday::cpu_per_message().await?);
+        }
+        if small_rooms {
+            bounds.push(small_rooms::against_ejabberd().await?);
         }
         if cpu {
             for (label, layout, required) in THROUGHPUT_CASES {

@@ -1,4 +1,8 @@
 //! The writer thread, which owns a backend and drives a [`LaneQueue`].
+//!
+//! A commit never waits for further writes. It takes those that have arrived during the previous one, so groups grow
+//! with the load. A delay saves a tenth of the CPU time at full load, but costs a third of the throughput of users who
+//! wait for their messages.
 
 use std::collections::{HashMap, VecDeque};
 use std::io;
@@ -28,34 +32,6 @@ const MAX_BACKLOG_BYTES: usize = 64 << 20;
 const RESOLVE_BACKOFF: (Duration, Duration) = (Duration::from_millis(20), Duration::from_secs(1));
 /// During shutdown, the writer gives up determining the outcome of an interrupted commit after this many attempts.
 const MAX_RESOLVE_ATTEMPTS_AT_STOP: u32 = 5;
-/// A commit with at least this many room writes shows that the node is busy. The next commit then waits
-/// [`COMMIT_DELAY`] to collect more writes, because a transaction costs far more than an extra row. A quiet node adds
-/// no delay.
-const BUSY_WRITES: usize = 8;
-const COMMIT_DELAY: Duration = Duration::from_millis(10);
-/// If at least this many items arrive during one [`COMMIT_DELAY`], the writer delays the commit again. It delays one
-/// commit at most [`MAX_DELAYS`] times.
-const MIN_ITEMS_PER_DELAY: usize = 32;
-const MAX_DELAYS: usize = 3;
-/// A group of this many items is committed without further delay.
-const FULL_GROUP_ITEMS: usize = 400;
-
-/// Tracks how often the next commit of a busy node has been delayed.
-#[derive(Default)]
-struct Delay {
-    waits: usize,
-    /// The number of queued items before the last delay.
-    previous_items: usize,
-}
-
-impl Delay {
-    /// Returns whether a commit with this many queued items should wait for another [`COMMIT_DELAY`].
-    fn should_wait(&mut self, items: usize) -> bool {
-        let still_growing = self.waits == 0 || items >= self.previous_items + MIN_ITEMS_PER_DELAY;
-        (self.waits, self.previous_items) = (self.waits + 1, items);
-        still_growing && items < FULL_GROUP_ITEMS && self.waits <= MAX_DELAYS
-    }
-}
 
 enum Command {
     /// Items that were submitted together, so that they can share one commit.
@@ -185,12 +161,8 @@ impl Worker {
     fn run(mut self) -> Box<dyn Backend> {
         let mut out = Vec::new();
         let (mut pause, mut attempts) = (RESOLVE_BACKOFF.0, 0);
-        let mut busy = false;
         loop {
-            if std::mem::take(&mut busy) {
-                self.delay_commit();
-            }
-            self.receive_commands(true);
+            self.receive_commands();
             let before = self.queue.bytes();
             let mut idle = false;
             let known = self.queue.last_batch();
@@ -200,7 +172,6 @@ impl Worker {
                     let result = self.backend.commit_after(lane, Some(known), work);
                     if result.is_ok() {
                         self.growth.record(work);
-                        busy = work.iter().filter(|work| matches!(work, Work::Room(_))).count() >= BUSY_WRITES;
                     }
                     self.queue.handle_commit_result(result, &mut out);
                     (pause, attempts) = (RESOLVE_BACKOFF.0, 0);
@@ -226,21 +197,11 @@ impl Worker {
         }
     }
 
-    fn delay_commit(&mut self) {
-        self.receive_commands(false);
-        let mut delay = Delay::default();
-        while !self.stopping && delay.should_wait(self.queue.len()) {
-            #[expect(clippy::disallowed_methods, reason = "sleeping lets items accumulate without waking this thread")]
-            thread::sleep(COMMIT_DELAY);
-            self.receive_commands(false);
-        }
-    }
-
-    /// Moves all submitted work from the channel into the queue. If `wait` is set, blocks while the queue is empty.
+    /// Moves all submitted work from the channel into the queue. Blocks while the queue is empty.
     /// Housekeeping tasks run immediately, because no commit is in flight during this call.
-    fn receive_commands(&mut self, wait: bool) {
+    fn receive_commands(&mut self) {
         loop {
-            let command = if wait && self.queue.is_empty() && !self.stopping {
+            let command = if self.queue.is_empty() && !self.stopping {
                 // Dropping the last submitter stops the writer.
                 self.inbox.recv().unwrap_or(Command::Stop)
             } else {
@@ -267,26 +228,5 @@ impl Worker {
                 }
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the total delay of a commit that starts with `first` items and gains `more` during each wait.
-    fn total_delay_ms(first: usize, more: usize) -> u128 {
-        let mut delay = Delay::default();
-        let waits = (0..100).take_while(|n| delay.should_wait(first + n * more));
-        waits.map(|_| COMMIT_DELAY.as_millis()).sum()
-    }
-
-    #[test]
-    fn commit_is_delayed_only_while_the_group_grows_and_at_most_30_ms() {
-        assert_eq!(total_delay_ms(0, 0), 10);
-        assert_eq!(total_delay_ms(0, MIN_ITEMS_PER_DELAY - 1), 10);
-        assert_eq!(total_delay_ms(0, MIN_ITEMS_PER_DELAY), 30);
-        assert_eq!(total_delay_ms(0, FULL_GROUP_ITEMS / 2), 20, "the group is full");
-        assert_eq!(total_delay_ms(FULL_GROUP_ITEMS, MIN_ITEMS_PER_DELAY), 0);
     }
 }

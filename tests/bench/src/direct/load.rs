@@ -53,6 +53,12 @@ impl fmt::Display for Steady {
     }
 }
 
+/// The rates of deliveries.
+pub struct Throughput {
+    pub per_second: f64,
+    pub per_cpu_second: f64,
+}
+
 /// The deliveries that the receivers have seen.
 struct Arrivals {
     epoch: Instant,
@@ -119,8 +125,8 @@ impl Users {
         Ok(deliveries / before.until(&CpuSnapshot::of(&[self.pid])?).as_secs_f64())
     }
 
-    /// Keeps one message in flight in each room for `time`, and returns the deliveries per CPU-second.
-    pub async fn send_one_per_room(&mut self, time: Duration) -> Result<f64> {
+    /// Keeps as many messages in flight as there are rooms, for `time`.
+    pub async fn send_one_per_room(&mut self, time: Duration) -> Result<Throughput> {
         let (start, before, first) = (Instant::now(), CpuSnapshot::of(&[self.pid])?, self.sent);
         while start.elapsed() < time {
             let delivered = u32::try_from(self.arrivals.delays().len())? / self.product.recipients(self.layout.size);
@@ -130,8 +136,12 @@ impl Users {
                 timeout(SERVER_TIMEOUT, self.arrivals.changed.notified()).await.context("no delivery in time")?;
             }
         }
-        let deliveries = u32::try_from(self.wait_for(self.sent - first).await?.len())?;
-        Ok(f64::from(deliveries) / before.until(&CpuSnapshot::of(&[self.pid])?).as_secs_f64())
+        let deliveries = f64::from(u32::try_from(self.wait_for(self.sent - first).await?.len())?);
+        let cpu = before.until(&CpuSnapshot::of(&[self.pid])?);
+        Ok(Throughput {
+            per_second: deliveries / start.elapsed().as_secs_f64(),
+            per_cpu_second: deliveries / cpu.as_secs_f64(),
+        })
     }
 
     /// Sends each message when the previous one has reached everybody, and returns the deliveries per second.

@@ -47,7 +47,7 @@ pub fn deliveries() -> Result<Vec<Bound>> {
         let mut rates = [Vec::new(), Vec::new()];
         for _ in 0..RUNS {
             for ((users, _), rates) in sites.iter_mut().zip(&mut rates) {
-                rates.push(users.send_one_per_room(DELIVERIES_TIME).await?);
+                rates.push(users.send_one_per_room(DELIVERIES_TIME).await?.per_cpu_second);
             }
         }
         let label = "deliveries per CPU-second, 100 x 5, this build : release";
