@@ -3,15 +3,18 @@
 use jid::BareJid;
 use jiff::Timestamp;
 use warren_admin::{Error, ErrorKind, Reply};
-use warren_model::{ArchiveRef, Query, QueryResult, RoomId, Seq, UnixMs};
+use warren_model::search::{Lookup, Match};
+use warren_model::{ArchiveRef, LogRow, Query, QueryResult, RoomId, Seq, UnixMs};
 use warren_room::ids::Keys;
 use warren_room::search::SearchText;
-use warren_store::Reader;
+use warren_store::{Reader, StoreError};
 
 use super::entry::Entry;
 use super::{Listing, no_such_room, record, store_error};
 use crate::store::StoreUrl;
 use crate::store::queries::{UNUSED_ROOM, load_room, next_page};
+
+const MATCHES_PER_LOOKUP: usize = 256;
 
 /// A cursor over a room's log, which yields one `Record` for each entry. It can be read again after it has reached the
 /// end, and then yields the entries that were committed in the meantime.
@@ -83,12 +86,40 @@ impl Listing for RoomLog {
         if let Some(note) = self.retention_note.take() {
             return Ok(Some(vec![Reply::Note(note)]));
         }
-        let Some(rows) = next_page(store, self.id, &mut self.after).map_err(store_error)? else { return Ok(None) };
+        let rows = match &self.text {
+            Some(text) => next_matches(store, self.id, text, &mut self.after),
+            None => next_page(store, self.id, &mut self.after),
+        };
+        let Some(rows) = rows.map_err(store_error)? else { return Ok(None) };
         // If `since` is in the future, entries that are committed after `open` can still be older than it.
         let rows = rows.iter().filter(|row| row.at >= self.since);
-        let rows = rows.filter(|row| self.text.as_ref().is_none_or(|text| text.matches(row)));
         Ok(Some(rows.map(|row| record(&Entry::of(row, &self.keys))).collect()))
     }
+}
+
+/// Like [`next_page`], for the messages that have `text`.
+fn next_matches(
+    store: &mut dyn Reader,
+    room: RoomId,
+    text: &SearchText,
+    after: &mut Seq,
+) -> Result<Option<Vec<LogRow>>, StoreError> {
+    let query = Query::Search(Lookup {
+        room,
+        terms: text.terms().collect(),
+        mode: Match::All,
+        after: *after,
+        before: Seq(u64::MAX),
+        backwards: false,
+        wanted: MATCHES_PER_LOOKUP,
+    });
+    let QueryResult::Candidates(mut candidates) = store.read(&query)? else {
+        unreachable!("the result does not match the query");
+    };
+    let Some(reached) = candidates.resume.or(candidates.rows.last().map(|row| row.seq)) else { return Ok(None) };
+    *after = reached;
+    candidates.rows.retain(|row| text.matches(row));
+    Ok(Some(candidates.rows))
 }
 
 pub(crate) fn first_position(store: &mut dyn Reader, room: RoomId, since: UnixMs) -> Result<Seq, Error> {

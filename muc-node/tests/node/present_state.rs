@@ -40,7 +40,7 @@ async fn check_around_a_migration(
     count: impl Fn(&str) -> u32,
     downgrade: impl Fn(),
 ) -> Result<()> {
-    let is_indexed = || count("SELECT count(postings) FROM search_block WHERE NOT outdated") > 0;
+    let is_indexed = || count("SELECT count(postings) FROM search_block") > 0;
     let mut alice = talk(&node).await?;
     let correction = "<body>coffee</body><replace xmlns='urn:xmpp:message-correct:0' id='m1'/>";
     alice.send(&format!("<message type='groupchat' id='m3' to='{ROOM}'>{correction}</message>")).await?;

@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use rusqlite::Connection;
 use warren_model::search::Term;
+use warren_store::conformance::search::has_term;
 use warren_testkit::direct::{DirectClient, DirectConfig, DirectNode, ROOM};
 
 use crate::common::{eventually, ok_on};
@@ -65,10 +66,10 @@ pub async fn wait_for_index(is_ready: impl Fn() -> bool) {
 /// Whether the raw postings in a store have a word.
 fn is_indexed(store: &Path, word: &str) -> bool {
     let db = Connection::open(store).unwrap();
-    let mut select = db.prepare("SELECT postings FROM search_block WHERE postings IS NOT NULL").unwrap();
-    let postings: Vec<u8> =
-        select.query_map([], |row| row.get::<_, Vec<u8>>(0)).unwrap().flat_map(Result::unwrap).collect();
-    postings.as_chunks().0.iter().any(|posting| u32::from_le_bytes(*posting) & !63 == Term::of(&[word]).0 << 6)
+    let mut select =
+        db.prepare("SELECT postings FROM search_block UNION ALL SELECT postings FROM search_page").unwrap();
+    let rows = select.query_map([], |row| row.get::<_, Option<Vec<u8>>>(0)).unwrap();
+    rows.filter_map(Result::unwrap).any(|postings| has_term(&postings, Term::of(&[word])))
 }
 
 #[tokio::test]
@@ -106,6 +107,24 @@ async fn search_finds_new_and_restored_messages_and_forgets_an_erased_user() -> 
     node.start_again().await?;
     wait_for_index(|| is_indexed(&store, "green")).await;
     assert_eq!(search(&mut node.login("alice").await?, "tea", "").await?, ["green tea"]);
+    Ok(())
+}
+
+#[tokio::test]
+async fn log_search_finds_every_version_and_reads_no_other_indexed_message() -> Result<()> {
+    let mut node = config().start().await?;
+    let store = node.store();
+    talk(&node).await?;
+    wait_for_index(|| is_indexed(&store, "treacle")).await;
+    node.stop().await?;
+    let count = async |arguments: &str| ok_on(&store, &format!("log rabbithole {arguments}")).await.lines().count();
+    assert_eq!(count("--search cup").await, 70);
+    assert_eq!(count("--search cup --after 18446744073709551615").await, 0);
+    // Reading this message would fail, because that is no address.
+    let damage = "UPDATE log SET ingress = '@' WHERE instr(payload, CAST('cup 10' AS BLOB))";
+    assert_eq!(Connection::open(&store)?.execute(damage, [])?, 1);
+    assert_eq!(count("--search tea").await, 3);
+    assert_eq!(count("--search 69").await, 1);
     Ok(())
 }
 

@@ -19,6 +19,8 @@ use crate::{attachment, body};
 const MAX_QUERY_WORDS: usize = 64;
 /// The index has the beginnings of each word at these lengths. A shorter word of a search matches only whole words.
 const PREFIX_CHARS: [usize; 2] = [3, 5];
+const CORRECTIONS_BUCKET: u8 = 0;
+const REACTIONS_BUCKET: u8 = 1;
 
 /// The text of a search. A message matches if it has every whitespace-separated part. The words within one part, such
 /// as `db-01`, must be adjacent. The last word may be the beginning of a word.
@@ -48,7 +50,8 @@ impl SearchText {
         })
     }
 
-    pub(crate) fn terms(&self) -> impl Iterator<Item = Term> {
+    /// The terms that every matching message has.
+    pub fn terms(&self) -> impl Iterator<Item = Term> {
         let mut words: Vec<&str> = self.0.iter().flat_map(Words::iter).collect();
         if let (Some(last), Some(prefix)) = (words.last_mut(), self.prefix()) {
             *last = prefix;
@@ -88,6 +91,11 @@ fn prefixes(word: &str) -> impl Iterator<Item = &str> {
     PREFIX_CHARS.into_iter().filter_map(prefix)
 }
 
+/// The index stores terms with the same lowest byte together. One read thus serves the terms of a whole page of results.
+fn in_bucket(term: Term, bucket: u8) -> Term {
+    Term((term.0 << u8::BITS) | u32::from(bucket))
+}
+
 /// The stanza id of the message to which a log entry reacts.
 pub(crate) fn reaction_target(row: &LogRow) -> Option<Box<str>> {
     let Payload::Message(message) = Payload::decode(&row.payload)? else { return None };
@@ -95,7 +103,7 @@ pub(crate) fn reaction_target(row: &LogRow) -> Option<Box<str>> {
 }
 
 pub(crate) fn reaction_term(target: &str) -> Term {
-    Term::of(&["reacts:", target])
+    in_bucket(Term::of(&["reacts:", target]), REACTIONS_BUCKET)
 }
 
 /// The term of the messages that have this `id` attribute or `origin-id`, and the same author as `row`.
@@ -132,7 +140,7 @@ pub(crate) struct MessageName {
 impl MessageName {
     /// The term that the message's corrections have.
     pub(crate) fn term(&self) -> Term {
-        Term::of(&["corrects:", &self.author, "/", &self.id])
+        in_bucket(Term::of(&["corrects:", &self.author, "/", &self.id]), CORRECTIONS_BUCKET)
     }
 }
 

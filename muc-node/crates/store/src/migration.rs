@@ -121,10 +121,6 @@ pub const COMPLETE_VALUES: Step = Step {
     ..Step::new("complete old configurations and records", "")
 };
 
-/// The existing blocks lack the ids that clients chose, and have nicknames with their case.
-pub const OUTDATE_SEARCH_INDEX: Step =
-    Step::new("mark the search index as outdated again", "UPDATE search_block SET outdated = true");
-
 pub const STORE_SHARES: Step = Step::new(
     "add the shares of a store that fills up",
     "CREATE TABLE IF NOT EXISTS store_share (name text PRIMARY KEY, bytes int8 NOT NULL)",

@@ -11,6 +11,7 @@ use sha2::{Digest, Sha256};
 use warren_test_postgres::Server;
 use warren_testkit::direct::files::{self, WebLogin};
 use warren_testkit::direct::read_archive;
+use warren_testkit::poll::retry;
 use warren_testkit::site::{Fleet, HUB, Site};
 
 use super::fixture::{has_last_schema, load_dump, root};
@@ -38,7 +39,20 @@ pub fn texts(value: &Value) -> Vec<&str> {
 impl PairedFixture {
     pub async fn check(name: &str) -> Result<()> {
         println!("{name}");
-        Self::restore(name).await?.run_checks().await
+        let mut fixture = Self::restore(name).await?;
+        if has_last_schema(name) {
+            fixture.check_log_search().await.context("before the migration")?;
+        }
+        fixture.run_checks().await
+    }
+
+    async fn check_log_search(&self) -> Result<()> {
+        for (words, results) in object(&self.expected["search"]) {
+            let word = words.split(' ').next().unwrap();
+            let found = self.fleet.sites[HUB].ok(&format!("log logbook --search {word}")).await;
+            ensure!(texts(results).iter().all(|body| found.contains(body)), "{word}: {found}");
+        }
+        Ok(())
     }
 
     /// Checks an SQLite fixture after `copy-store` has moved both sites to PostgreSQL.
@@ -69,7 +83,6 @@ impl PairedFixture {
     }
 
     async fn run_checks(&mut self) -> Result<()> {
-        self.check_index()?;
         self.fleet.start().await;
         self.check_users().await?;
         self.check_block().await?;
@@ -89,9 +102,11 @@ impl PairedFixture {
             ensure!(status == 404, "{}: the retracted file has the status {status}", site.name());
         }
         check_logs(&self.fleet.sites, &self.expected["log"]).await.context("after the outage")?;
-        self.check_index()
+        retry(async || self.check_index()).await;
+        Ok(())
     }
 
+    /// The nodes rebuild the index after the migration.
     fn check_index(&self) -> Result<()> {
         const COUNT: &str = "SELECT count(postings) FROM search_block";
         for site in &self.fleet.sites {

@@ -1,4 +1,4 @@
-//! Splits text into words. Stored indexes depend on these rules: a change needs a migration that outdates the index.
+//! Splits text into words. Stored indexes depend on these rules: a change needs a migration that empties the index.
 
 use icu_properties::CodePointSetData;
 use icu_properties::props::ExtendedPictographic;

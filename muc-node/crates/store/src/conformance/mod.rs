@@ -9,6 +9,7 @@ mod lost_commits;
 mod moves;
 mod rooms;
 pub mod rows;
+pub mod search;
 mod undelivered;
 
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -20,10 +20,6 @@ impl ToSql for Value<'_> {
             (Self::Int(n), &Type::INT4) => i32::try_from(*n)?.to_sql(type_, out),
             (Self::Int(n), &Type::INT8) => n.to_sql(type_, out),
             (Self::Text(text), &Type::TEXT) => text.to_sql(type_, out),
-            // SQLite has no arrays, and stores the keys of the search index as text.
-            (Self::Text(text), &Type::INT4_ARRAY) => {
-                text.split_whitespace().map(str::parse).collect::<Result<Vec<i32>, _>>()?.to_sql(type_, out)
-            }
             (Self::Bytes(bytes), &Type::BYTEA) => bytes.to_sql(type_, out),
             _ => Err(format!("the value cannot be encoded as {type_}").into()),
         }

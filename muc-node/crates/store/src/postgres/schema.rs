@@ -53,11 +53,12 @@ const STEPS: &[Step] = &[
     Step::new("record the messages that peers have missed", PEER_GAPS),
     Step::new("record the rejections by the login provider", ACCOUNT_REJECTIONS),
     Step::new("tie guest links and waiting messages to rooms", super::accounts::REFERENCES),
-    Step::new("add the search index", super::search::TABLES),
+    // `REBUILD` drops what this step and the marking below have created.
+    Step::new("add the search index", ""),
     Step::new("add the keys of paired sites", super::accounts::PAIRING),
     Step::new("add files", super::files::TABLES),
     Step::new("record the last trusted time", crate::accounts::clock::TABLE),
-    Step::new("mark the search index as outdated", super::search::OUTDATED),
+    Step::new("mark the search index as outdated", ""),
     Step::new("record the time of the last backup", crate::accounts::backup::TABLE),
     Step::new("add the status of peers", PEER_STATUS),
     Step::new(
@@ -85,11 +86,11 @@ const STEPS: &[Step] = &[
     migration::STORE_SHARES,
     Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
+    super::search::REBUILD,
     Step {
         conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER, Some(ENABLE_TRIGGERS)))),
         ..Step::new("index corrections, reactions and removals", AMENDMENTS)
     },
-    migration::OUTDATE_SEARCH_INDEX,
     super::archive::STEP,
 ];
 

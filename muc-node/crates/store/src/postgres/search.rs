@@ -1,7 +1,7 @@
 //! The search index on PostgreSQL.
 //!
-//! An advisory lock keeps the indexer from storing the terms of a message that a concurrent commit removes. The trigger
-//! takes it in shared mode. The indexer holds one lock at a time and never waits for it, so there is no deadlock. The
+//! An advisory lock keeps the indexer from storing the terms of a message that a concurrent commit removes. The triggers
+//! take it in shared mode. The indexer holds one lock at a time and never waits for it, so there is no deadlock. The
 //! rooms share 256 locks, which bounds the use of the server's lock table.
 
 use warren_model::RoomId;
@@ -10,60 +10,71 @@ use super::PostgresAccounts;
 use super::session::Call;
 use crate::StoreError;
 use crate::accounts::Connection as _;
+use crate::migration::Step;
 use crate::search::{Connection, Dialect};
 use crate::sql::read::decode_first;
 use crate::sql::{Columns, Statement};
 
-/// The migration step. `fastupdate` is off, because every lookup would scan the pending list. Hashes do not compress,
-/// and storing them out of line keeps the heap small.
-pub const TABLES: &str = "
-CREATE TABLE IF NOT EXISTS search_block (
+/// The indexer fills the new tables in the background.
+///
+/// Hashes do not compress. Storing a block's postings out of line keeps a merge from copying them. Joins and leaves
+/// expire between messages, so deleting one invalidates only a block that no message would remove.
+pub const REBUILD: Step = Step::new(
+    "replace the search index",
+    "
+DROP FUNCTION IF EXISTS search_invalidate, search_entry_updated, search_entries_deleted, search_unmerge CASCADE;
+DROP TABLE IF EXISTS search_block, search_page;
+CREATE TABLE search_block (
     room int8 NOT NULL,
     block int8 NOT NULL,
-    stale bool NOT NULL,
+    stale bool NOT NULL DEFAULT false,
+    merged bool NOT NULL,
     postings bytea,
-    terms int4[],
     PRIMARY KEY (room, block)
 ) WITH (toast_tuple_target = 128);
-ALTER TABLE search_block ALTER postings SET STORAGE EXTERNAL, ALTER terms SET STORAGE EXTERNAL,
-    ALTER postings SET STATISTICS 0, ALTER terms SET STATISTICS 0;
-CREATE INDEX IF NOT EXISTS search_block_stale ON search_block (room, block) WHERE stale;
-CREATE INDEX IF NOT EXISTS search_block_unindexed ON search_block (room, block) WHERE postings IS NULL;
-CREATE INDEX IF NOT EXISTS search_term ON search_block USING gin (terms) WITH (fastupdate = off);
-DROP FUNCTION IF EXISTS search_invalidate CASCADE;
-CREATE FUNCTION search_invalidate() RETURNS trigger LANGUAGE plpgsql AS $$
-DECLARE
-    touched record;
+CREATE INDEX search_block_stale ON search_block (room, block) WHERE stale;
+CREATE INDEX search_block_unmerged ON search_block (room, block) WHERE NOT merged;
+CREATE TABLE search_page (room int8 NOT NULL, page int8 NOT NULL, postings bytea NOT NULL, PRIMARY KEY (room, page))
+    WITH (toast_tuple_target = 8160);
+ALTER TABLE search_block ALTER postings SET STORAGE EXTERNAL, ALTER postings SET STATISTICS 0;
+ALTER TABLE search_page ALTER postings SET STORAGE EXTERNAL, ALTER postings SET STATISTICS 0;
+CREATE FUNCTION search_invalidate(room_id int8, block_id int8, has_message bool) RETURNS void LANGUAGE plpgsql AS $$
 BEGIN
-    FOR touched IN SELECT DISTINCT room, (seq - 1) / 64 AS block FROM old_rows ORDER BY 1, 2 LOOP
-        PERFORM pg_advisory_xact_lock_shared(1467118190, (touched.room % 256)::int4);
-        UPDATE search_block SET stale = true, postings = NULL, terms = NULL
-        WHERE room = touched.room AND block = touched.block AND NOT stale;
-    END LOOP;
+    PERFORM pg_advisory_xact_lock_shared(1467118190, (room_id % 256)::int4);
+    UPDATE search_block SET stale = true, merged = false, postings = NULL
+    WHERE room = room_id AND block = block_id AND NOT stale AND (has_message OR coalesce(length(postings), 0) = 0);
+END $$;
+CREATE FUNCTION search_entry_updated() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM search_invalidate(old.room, (old.seq - 1) / 64, true);
     RETURN NULL;
 END $$;
-CREATE TRIGGER log_updated AFTER UPDATE ON log REFERENCING OLD TABLE AS old_rows EXECUTE FUNCTION search_invalidate();
-CREATE TRIGGER log_deleted AFTER DELETE ON log REFERENCING OLD TABLE AS old_rows EXECUTE FUNCTION search_invalidate();
-";
-
-/// The migration step.
-pub const OUTDATED: &str = "
-ALTER TABLE search_block ADD COLUMN IF NOT EXISTS outdated bool NOT NULL DEFAULT true;
-CREATE INDEX IF NOT EXISTS search_block_outdated ON search_block (room, block) WHERE outdated;
-";
+CREATE FUNCTION search_entries_deleted() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    PERFORM search_invalidate(room, (seq - 1) / 64, bool_or(kind = 1)) FROM old_rows GROUP BY room, (seq - 1) / 64;
+    RETURN NULL;
+END $$;
+CREATE FUNCTION search_unmerge() RETURNS trigger LANGUAGE plpgsql AS $$
+BEGIN
+    DELETE FROM search_page WHERE room = old.room AND page BETWEEN old.block / 64 * 256 AND old.block / 64 * 256 + 255;
+    UPDATE search_block SET merged = false
+    WHERE room = old.room AND block BETWEEN old.block / 64 * 64 AND old.block / 64 * 64 + 63 AND length(postings) > 0;
+    RETURN NULL;
+END $$;
+CREATE TRIGGER log_updated AFTER UPDATE OF kind, jid, nick, payload ON log
+    FOR EACH ROW WHEN (1 IN (old.kind, new.kind)) EXECUTE FUNCTION search_entry_updated();
+CREATE TRIGGER log_deleted AFTER DELETE ON log REFERENCING OLD TABLE AS old_rows
+    EXECUTE FUNCTION search_entries_deleted();
+CREATE TRIGGER search_block_invalidated AFTER UPDATE OF stale ON search_block
+    FOR EACH ROW WHEN (old.merged AND length(old.postings) > 0) EXECUTE FUNCTION search_unmerge();
+",
+);
 
 const TRY_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1467118190, (?1::int8 % 256)::int4)";
 
 pub const DIALECT: &Dialect = &Dialect {
-    // GIN supports only bitmap scans, which the session disables. Planning each lookup would cost more than running it.
-    setup: &[
-        "SELECT set_config('enable_bitmapscan', 'on', true), set_config('plan_cache_mode', 'force_generic_plan', true)",
-    ],
-    with_all: "SELECT room, block FROM search_block WHERE terms @> string_to_array(?5, ' ')::int4[]",
-    with_any: "SELECT room, block FROM search_block WHERE terms && string_to_array(?5, ' OR ')::int4[]",
-    without_postings: "search_block",
-    outdated: "search_block",
-    terms: ("string_to_array(", ", ' ')::int4[]"),
+    // Planning each lookup would cost more than running it.
+    setup: &["SET LOCAL plan_cache_mode = force_generic_plan"],
     positions: "SELECT json_array_elements_text(?2::text::json)::int8",
     is_in: ("= ANY (ARRAY(", "))"),
 };

@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use warren_model::{RoomId, Row};
 
-use super::{SearchIndex, block};
+use super::SearchIndex;
+use super::layout::BLOCK;
 use crate::{StoreError, Work};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -47,7 +48,7 @@ impl Indexer {
     /// block waits for the room's next one, or for a sweep.
     pub fn observe(&self, work: &Work) {
         if let Work::Room(write) = work
-            && write.rows.iter().any(|row| matches!(row, Row::Log(row) if row.seq.0.is_multiple_of(block::POSITIONS)))
+            && write.rows.iter().any(|row| matches!(row, Row::Log(row) if row.seq.0.is_multiple_of(BLOCK.positions)))
         {
             self.grown.lock().unwrap_or_else(PoisonError::into_inner).insert(write.room);
         }

@@ -1,17 +1,18 @@
 //! The search index (`docs/internals/design/0013-search.md`).
 //!
-//! The unit of indexing is a *block* of consecutive log positions, which is one row of `search_block`. FTS5 or GIN
-//! indexes the column `terms`, and so finds the blocks. The column `postings` then identifies the messages. A lookup
-//! returns every message of a block without postings, and every message after the room's last block.
+//! A row of `search_block` has the postings of a *block* of consecutive log positions. The rows of `search_page` repeat
+//! the postings of a *segment* of consecutive blocks, divided by term. A block is `merged` if those pages have all of its
+//! postings. A lookup reads the pages of its terms, and the blocks that are not merged. It returns every message of a
+//! block whose postings are null, of a segment whose page is empty, and after the room's last block.
 //!
-//! Triggers on the log mark a block as `stale` and drop its postings when one of its entries is replaced or deleted.
-//! A block is `outdated` if a migration has marked it, because it lacks newer kinds of terms. It counts as one without
-//! postings until the indexer has replaced it.
+//! When a message is replaced or deleted, triggers mark its block as `stale`, drop the block's postings and delete the
+//! pages of its segment.
 
-mod block;
 mod index;
 mod indexer;
+mod layout;
 pub(crate) mod lookup;
+pub(crate) mod postings;
 
 use warren_model::RoomId;
 
@@ -19,20 +20,10 @@ pub use self::index::{SearchIndex, TermsOf};
 pub use self::indexer::Indexer;
 use crate::{StoreError, accounts};
 
-/// The SQL that differs between the databases. Keys are passed as text, in decimal.
+/// The SQL that differs between the databases.
 pub(crate) struct Dialect {
-    /// Statements that a transaction must run before it uses the index.
+    /// Statements that a transaction runs before it reads the index.
     pub setup: &'static [&'static str],
-    /// Selects the `room` and `block` of the rows that have all keys in `?5`, which are separated by spaces.
-    pub with_all: &'static str,
-    /// Like `with_all`, for rows with any of the keys, which are separated by ` OR `.
-    pub with_any: &'static str,
-    /// Names `search_block` in a query for the rows without postings.
-    pub without_postings: &'static str,
-    /// Names `search_block` in a query for the outdated rows.
-    pub outdated: &'static str,
-    /// Encloses a parameter with keys, to convert it to the type of the column `terms`.
-    pub terms: (&'static str, &'static str),
     /// Selects the numbers in the JSON array `?2`.
     pub positions: &'static str,
     /// Encloses a subquery whose results are looked up in an index, whatever the planner's statistics say.

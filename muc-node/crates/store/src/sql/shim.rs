@@ -7,10 +7,12 @@ use super::{Columns, Database, Statement};
 use crate::search::Dialect;
 
 /// Each table, with the rows that it would have after the migration. Queries name it as `FROM table`, without an alias.
-const SHIMS: [(&str, &str); 4] = [
+const SHIMS: [(&str, &str); 6] = [
     ("log_tag", "SELECT id AS room, id AS tag, id AS first_seq, id AS last_seq FROM room WHERE false"),
     ("log_total", "SELECT id AS room, id AS through, id AS messages, id AS bytes FROM room WHERE false"),
     ("peer_protocol", "SELECT domain, CAST(0 AS int8) AS number FROM room WHERE false"),
+    ("search_block", "SELECT id AS room, id AS block, false AS merged, secret AS postings FROM room WHERE false"),
+    ("search_page", "SELECT id AS room, id AS page, secret AS postings FROM room WHERE false"),
     ("tombstone", "SELECT *, true AS is_private, CAST('' AS text) AS other_owners FROM tombstone"),
 ];
 

@@ -43,11 +43,12 @@ const STEPS: &[Step] = &[
     Step::new("record the messages that peers have missed", PEER_GAPS),
     Step::new("record the rejections by the login provider", ACCOUNT_REJECTIONS),
     Step::new("tie guest links and waiting messages to rooms", super::accounts::REFERENCES),
-    Step::new("add the search index", super::search::TABLES),
+    // `REBUILD` drops what this step and the marking below have created.
+    Step::new("add the search index", ""),
     Step::new("add the keys of paired sites", super::accounts::PAIRING),
     Step::new("add files", super::files::TABLES),
     Step::new("record the last trusted time", crate::accounts::clock::TABLE),
-    Step::new("mark the search index as outdated", super::search::OUTDATED),
+    Step::new("mark the search index as outdated", ""),
     Step::new("record the time of the last backup", crate::accounts::backup::TABLE),
     Step::new("add the status of peers", PEER_STATUS),
     Step::new(
@@ -72,11 +73,11 @@ const STEPS: &[Step] = &[
     migration::STORE_SHARES,
     Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
+    super::search::REBUILD,
     Step {
         conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER, None))),
         ..Step::new("index corrections, reactions and removals", AMENDMENTS)
     },
-    migration::OUTDATE_SEARCH_INDEX,
     super::archive::STEP,
 ];
 
@@ -253,19 +254,13 @@ CREATE TABLE routed (
 const FOREIGN_IDS: &str = "
 CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL;
 ";
-// The triggers now ignore the new column. Otherwise, filling it would end the files of corrections, and delete most of
-// the search index key by key.
+// The trigger now ignores the new column. Otherwise, filling it would end the files of corrections.
 const AMENDMENTS: &str = "
 ALTER TABLE log ADD COLUMN amends INTEGER;
 CREATE INDEX log_amends ON log (room, amends, seq) WHERE amends IS NOT NULL;
 DROP TRIGGER file_message_updated;
 CREATE TRIGGER file_message_updated AFTER UPDATE OF kind, jid, nick, payload ON log BEGIN
     UPDATE file SET ended = true WHERE room = old.room AND seq = old.seq;
-END;
-DROP TRIGGER log_updated;
-CREATE TRIGGER log_updated AFTER UPDATE OF kind, jid, nick, payload ON log WHEN 1 IN (old.kind, new.kind) BEGIN
-    UPDATE search_block SET stale = true, postings = NULL, terms = NULL
-    WHERE room = old.room AND block = (old.seq - 1) / 64;
 END;
 ";
 const HAS_AMENDMENT_MARKER: &str = "instr(payload, CAST('<replace' AS BLOB)) \

@@ -37,7 +37,7 @@ impl Source {
         Ok(Self { conn, _lock: lock })
     }
 
-    /// Lists the columns of each table, in the order of [`Self::for_each_row`]. Omits the internal tables of SQLite and FTS5.
+    /// Lists the columns of each table, in the order of [`Self::for_each_row`]. Omits SQLite's internal tables.
     pub fn tables(&self) -> Result<BTreeMap<String, Vec<String>>, StoreError> {
         let mut statement = self.conn.prepare(
             "SELECT t.name, c.name FROM pragma_table_list AS t, pragma_table_info(t.name) AS c \

@@ -12,6 +12,7 @@ mod long_archive;
 mod lost_commits;
 mod queue;
 mod search;
+mod search_costs;
 mod sqlite;
 mod summary;
 mod trimmer;

@@ -131,7 +131,6 @@ fn migration_keys_forwarded_stanza_numbers_by_room() {
                   ALTER TABLE affiliation DROP COLUMN notify; ALTER TABLE room DROP COLUMN vcard; ALTER TABLE peering DROP COLUMN away_until; \
                   ALTER TABLE affiliation DROP COLUMN last_nick; ALTER TABLE affiliation DROP COLUMN legacy_jid; \
                   ALTER TABLE object DROP COLUMN peer_key; ALTER TABLE object DROP COLUMN peer_key_uid; \
-                  DROP INDEX search_block_outdated; ALTER TABLE search_block DROP COLUMN outdated; \
                   DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; \
                   DROP INDEX object_room; DROP TABLE tombstone; UPDATE meta SET schema = 2; \
                   CREATE TABLE routed (shard INTEGER NOT NULL, source TEXT NOT NULL, n INTEGER NOT NULL, \

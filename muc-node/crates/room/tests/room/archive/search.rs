@@ -158,5 +158,5 @@ fn archive_selects_the_reactions_to_given_messages() {
     });
     let filter = form(&[("{urn:warren:fmuc:0}reactions-to", &targets[0])]);
     assert_eq!(query_page(&mut harness, ALICE, &filter).ids, [&*reactions[0], &*reactions[2]]);
-    assert_eq!(terms_of(&harness.log().pop().unwrap()), [Term::of(&["reacts:", &targets[0]])]);
+    assert_eq!(terms_of(&harness.log().pop().unwrap()), [Term((Term::of(&["reacts:", &targets[0]]).0 << 8) | 1)]);
 }

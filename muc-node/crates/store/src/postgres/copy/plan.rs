@@ -15,9 +15,7 @@ use crate::sql::Value;
 
 /// The state of a cluster, which the nodes create.
 const POSTGRES_ONLY_TABLES: &[&str] = &["dialback", "link", "pod", "position_batch", "service", "shard"];
-/// The FTS5 index of `search_block.terms`.
-const SQLITE_ONLY_TABLES: &[&str] = &["search_term"];
-const SQLITE_ONLY_COLUMNS: &[(&str, &str)] = &[("meta", "questions"), ("search_block", "id")];
+const SQLITE_ONLY_COLUMNS: &[(&str, &str)] = &[("meta", "questions")];
 
 /// A table in PostgreSQL, with the names and types of its columns.
 pub struct TargetTable {
@@ -48,7 +46,7 @@ pub fn plan(mut source: BTreeMap<String, Vec<String>>, targets: Vec<TargetTable>
             None => return Err(CopyError::Missing(format!("table {}", target.name))),
         }
     }
-    match source.keys().find(|table| !SQLITE_ONLY_TABLES.contains(&table.as_str())) {
+    match source.keys().next() {
         Some(table) => Err(CopyError::Unknown(format!("table {table}"))),
         None => Ok(plans),
     }

@@ -230,7 +230,7 @@ fn migration_is_repeated_after_a_deadlock_with_a_running_node() {
             EXIT WHEN EXISTS (SELECT FROM pg_locks WHERE relation = 'log'::regclass AND NOT granted);
             PERFORM pg_sleep(0.01);
         END LOOP;
-        LOCK search_block IN ROW EXCLUSIVE MODE;
+        LOCK room_record IN ROW EXCLUSIVE MODE;
     END $$";
     const LOCKS: &str = "SELECT count(*) FROM pg_locks WHERE relation = 'log'::regclass AND mode = 'RowExclusiveLock'";
     let (dsn, name) = database();
