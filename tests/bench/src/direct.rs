@@ -10,6 +10,7 @@ mod load;
 mod present;
 pub mod previous;
 pub mod search;
+mod search_costs;
 mod server;
 mod small_rooms;
 mod uploads;
@@ -35,7 +36,8 @@ pub const NAMES: [&str; 7] = [
 /// The names of the benchmarks of the query for present states. The first selects all of them.
 pub const PRESENT_NAMES: [&str; 3] = ["present", "present-sqlite", "present-postgres"];
 /// The names of the search benchmarks. The first selects all of them.
-pub const SEARCH_NAMES: [&str; 4] = ["search", "search-sqlite", "search-postgres", "search-indexing"];
+pub const SEARCH_NAMES: [&str; 6] =
+    ["search", "search-sqlite", "search-postgres", "search-indexing", "search-costs-sqlite", "search-costs-postgres"];
 /// The names of the upload benchmarks. The first selects all of them.
 pub const UPLOAD_NAMES: [&str; 3] = ["uploads", "uploads-sqlite", "uploads-postgres"];
 
@@ -59,7 +61,8 @@ const THROUGHPUT_TIME: Duration = Duration::from_secs(5);
 pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
     let [_, everyday, small_rooms, cpu, latency, memory, isolation] =
         NAMES.map(|name| wanted(name) || wanted(NAMES[0]));
-    let [_, sqlite, postgres, indexing] = SEARCH_NAMES.map(|name| wanted(name) || wanted(SEARCH_NAMES[0]));
+    let [_, sqlite, postgres, indexing, sqlite_costs, postgres_costs] =
+        SEARCH_NAMES.map(|name| wanted(name) || wanted(SEARCH_NAMES[0]));
     let [_, sqlite_present, postgres_present] = PRESENT_NAMES.map(|name| wanted(name) || wanted(PRESENT_NAMES[0]));
     let [_, sqlite_uploads, postgres_uploads] = UPLOAD_NAMES.map(|name| wanted(name) || wanted(UPLOAD_NAMES[0]));
     capacity::raise_open_file_limit()?;
@@ -96,6 +99,12 @@ pub fn bounds(wanted: &dyn Fn(&str) -> bool) -> Result<Vec<Bound>> {
             for (label, layout, limit) in INDEXING_CASES {
                 bounds.push(search::indexing(label, layout, limit).await?);
             }
+        }
+        if sqlite_costs {
+            bounds.extend(search_costs::on_sqlite().await?);
+        }
+        if postgres_costs {
+            bounds.extend(search_costs::on_postgres().await?);
         }
         if sqlite_present {
             bounds.push(present::on_sqlite().await?);

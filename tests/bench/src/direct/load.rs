@@ -117,12 +117,17 @@ impl Users {
     pub async fn send_in_rounds(&mut self, time: Duration) -> Result<f64> {
         let (start, before, mut deliveries) = (Instant::now(), CpuSnapshot::of(&[self.pid])?, 0.0);
         while start.elapsed() < time {
-            for _ in 0..self.layout.users() {
-                self.send().await?;
-            }
-            deliveries += f64::from(u32::try_from(self.wait_for(self.layout.users()).await?.len())?);
+            deliveries += f64::from(self.send_round().await?);
         }
         Ok(deliveries / before.until(&CpuSnapshot::of(&[self.pid])?).as_secs_f64())
+    }
+
+    /// Sends one message from every user, and returns the number of deliveries when all have arrived.
+    pub async fn send_round(&mut self) -> Result<u32> {
+        for _ in 0..self.layout.users() {
+            self.send().await?;
+        }
+        Ok(u32::try_from(self.wait_for(self.layout.users()).await?.len())?)
     }
 
     /// Keeps as many messages in flight as there are rooms, for `time`.

@@ -21,13 +21,14 @@ use crate::{Bound, Limit};
 
 const ROOMS: u32 = 100;
 const MESSAGES_PER_ROOM: u64 = 10_000;
+const MESSAGES_PER_COMMIT: usize = 20_000;
 const WORDS_PER_MESSAGE: usize = 10;
 /// The vocabulary has 2^16 words.
 const RANK_BITS: u64 = 16;
 const SEARCHES: u32 = 60;
 const MAX_P95_MS: f64 = 200.0;
 /// Longer than the indexer's poll interval.
-const INDEXER_WAKEUP: Duration = Duration::from_secs(3);
+pub const INDEXER_WAKEUP: Duration = Duration::from_secs(3);
 
 /// The word with this rank. No word is the beginning of another, so a search finds only that one.
 fn word(rank: impl std::fmt::Display) -> String {
@@ -151,10 +152,15 @@ async fn latency(label: &'static str, database: Option<String>) -> Result<Bound>
     Ok(Bound { label, ratio: worst.as_secs_f64() * 1000.0, limit: Limit::AtMost(MAX_P95_MS), figures })
 }
 
-/// Appends the messages directly to the store. The rooms differ slightly in length, so that their last blocks do too.
+/// The rooms differ slightly in length, so that their last blocks do too.
 fn fill(store: &mut dyn Backend) -> Result<()> {
+    append(store, (0..ROOMS).map(|n| MESSAGES_PER_ROOM + u64::from(n)), text)
+}
+
+/// Appends a number of messages to each room, directly in the store. `text` gets another seed for each.
+pub fn append(store: &mut dyn Backend, counts: impl IntoIterator<Item = u64>, text: fn(u64) -> String) -> Result<()> {
     let owner = store.take_over(Incarnation(1), UnixMs(0))?;
-    for n in 0..ROOMS {
+    for (n, count) in (0..).zip(counts) {
         let rows = store.load_room(&room_jid(n).parse()?, LoadLimits { messages: 0, bytes: 0, keys: 0 })?;
         let room = rows.context("the room is not stored")?.room;
         let join = store.page(room.id, Seq(0), 100)?.pop().context("the log is empty")?;
@@ -166,22 +172,24 @@ fn fill(store: &mut dyn Backend) -> Result<()> {
             let seq = Seq(room.head.0 + position);
             Row::UpsertLog(LogRow { seq, kind: LogKind::Message, jid: author.clone(), payload, ..join.clone() })
         };
-        let write = RoomWrite {
-            write_id: WriteId(0),
-            room: room.id,
-            shard: Shard::of(&room.jid),
-            epoch: owner.epoch,
-            fresh: true,
-            routed: None,
-            rows: (1..=MESSAGES_PER_ROOM + u64::from(n)).map(message).collect(),
-        };
-        store.commit(owner.lane, &[Work::Room(write)])?;
+        for after in (0..count).step_by(MESSAGES_PER_COMMIT) {
+            let write = RoomWrite {
+                write_id: WriteId(0),
+                room: room.id,
+                shard: Shard::of(&room.jid),
+                epoch: owner.epoch,
+                fresh: true,
+                routed: None,
+                rows: (after + 1..=count).take(MESSAGES_PER_COMMIT).map(message).collect(),
+            };
+            store.commit(owner.lane, &[Work::Room(write)])?;
+        }
     }
     Ok(())
 }
 
 /// Asks each room for its newest matches. Returns the time until the last response, and the number of results.
-async fn search(
+pub async fn search(
     socket: &mut Box<dyn Socket>,
     rooms: std::ops::Range<u32>,
     text: &str,
