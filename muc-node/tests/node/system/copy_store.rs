@@ -1,4 +1,4 @@
-//! Tests of `copy-store`. The module `releases` also runs it on recorded stores with conversations and a search index.
+//! Tests of `copy-store`. The module `releases` also runs it on recorded stores with conversations.
 
 use std::fs;
 

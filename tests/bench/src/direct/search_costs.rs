@@ -62,6 +62,11 @@ async fn frequent_words(label: &'static str, database: Option<String>) -> Result
     let body = |seed: u64| format!("{} {}", ["red green", "green blue", "blue red"][(seed % 3) as usize], text(seed));
     let fill = |store: &mut dyn Backend| append(store, ARCHIVES, body);
     let (node, _) = start_with_archive(database.clone(), 2, fill).await?;
+    if let Some(url) = &database {
+        // The server would otherwise do this during the measurement.
+        sql(url, "VACUUM ANALYZE")?;
+        sql(url, "CHECKPOINT")?;
+    }
     let mut socket = node.login("alice").await?.into_socket();
     ensure!(search(&mut socket, 0..2, "red green", 20).await?.1 == 40, "the search misses messages");
     wait_until_idle(node.pid()).await?;
@@ -124,8 +129,12 @@ async fn cpu_per_message(database: Option<String>, limit: Option<u32>) -> Result
 fn stored_messages(node: &DirectNode, database: Option<&str>) -> Result<u32> {
     const COUNT: &str = "SELECT count(*) FROM log WHERE kind = 1";
     let Some(url) = database else { return number(node, COUNT) };
+    Ok(sql(url, COUNT)?.parse()?)
+}
+
+fn sql(url: &str, statement: &str) -> Result<String> {
     let name = url.split('?').next().and_then(|path| path.rsplit('/').next()).context("the URL has no database")?;
-    Ok(Database::shared().sql(name, COUNT)?.parse()?)
+    Database::shared().sql(name, statement)
 }
 
 /// Runs a query for one number on the node's SQLite store.
