@@ -6,6 +6,7 @@
 mod audit;
 mod auto;
 mod files;
+mod long_audit;
 mod overtaking;
 mod page;
 mod paired;
@@ -84,6 +85,7 @@ const MEASUREMENTS: &[(&str, Measurement)] = &[
     ("link-preview", files::preview),
     ("link-file", files::rate_and_delay),
     ("link-resume", files::through_outages),
+    ("long-audit", long_audit::bounds),
     ("peers", peers::compare),
     ("previous", || previous::compare(["CPU time of a message, this build : release", "Its bytes"], &[])),
     ("previous", || previous::compare(["Profile Slow: the same CPU time", "Its bytes"], &["--profile=slow"])),

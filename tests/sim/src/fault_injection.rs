@@ -193,8 +193,9 @@ impl FaultInjection {
         Self::ALL.into_iter().find(|injection| injection.name() == name)
     }
 
-    /// Returns the switches that enable `injection` in the rooms and in the node code that hosts them.
-    pub fn shard(injection: Option<Self>) -> warren_node::host::FaultInjection {
+    /// Returns the switches that enable `injection` in the rooms and in the node code that hosts them. With an odd
+    /// `seed`, the short logs of a run behave like long ones in a comparison.
+    pub fn shard(injection: Option<Self>, seed: u64) -> warren_node::host::FaultInjection {
         warren_node::host::FaultInjection {
             barrier_off: injection == Some(Self::BarrierOff),
             drop_failed_inputs: injection == Some(Self::InputsNotKept),
@@ -229,6 +230,7 @@ impl FaultInjection {
                 presence_choice_not_stored: injection == Some(Self::PresenceChoiceNotStored),
                 peer_mentions_ignored: injection == Some(Self::PeerMentionsIgnored),
                 later_reactions_overtake: injection == Some(Self::LaterReactionsOvertake),
+                small_archive_blocks: seed % 2 == 1,
                 ..warren_room::FaultInjection::default()
             },
         }

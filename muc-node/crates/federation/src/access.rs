@@ -54,7 +54,7 @@ pub struct Entry {
 }
 
 /// How an entry has reached the log. That decides whether its position or its time places it in a period.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Arrival {
     /// From a local user, or from a peer in sequence. Only the position counts, however long ago it was written.
     InSequence,
@@ -63,6 +63,15 @@ pub enum Arrival {
     /// On a standby, from its hub. The hub's offer overtakes the hub's backlog, so a period can start before the standby
     /// has the earlier messages. This time places the entry against the start of a period, and its position against the end.
     FromHub(UnixMs),
+}
+
+impl Arrival {
+    fn time(self) -> Option<UnixMs> {
+        match self {
+            Self::InSequence => None,
+            Self::Recovered(time) | Self::FromHub(time) => Some(time),
+        }
+    }
 }
 
 /// The end of the room's log at the present time.
@@ -196,7 +205,7 @@ impl<'peer> Reader<'_, 'peer> {
         Self { current: None, ..self }
     }
 
-    /// The first of these rules that applies decides.
+    /// The first of these rules that applies decides. [`Self::is_uniform`] must know the bounds of each.
     fn may_have(&self, entry: Entry) -> bool {
         let is_recovered = matches!(entry.arrival, Arrival::Recovered(_));
         let is_subject = Some(entry.seq) == self.present.subject;
@@ -228,6 +237,30 @@ impl<'peer> Reader<'_, 'peer> {
         self.is_in_current_period(current, entry)
             || self.ended.iter().any(|period| period.contains(entry))
             || self.is_in_join_history(entry)
+    }
+
+    /// True only if the verdict is the same for all entries between these two, by position and by the time of arrival.
+    /// The two must differ in nothing else. This lists every bound that [`Self::may_have`] compares an entry with.
+    pub fn is_uniform(&self, first: Entry, last: Entry) -> bool {
+        let Access { local_through, destroyed_through, withdrawals, .. } = self.access;
+        let starts_at = |seq: Seq| first.seq < seq && seq <= last.seq;
+        let ends_at = |seq: Option<Seq>| seq.is_some_and(|seq| starts_at(seq.next()));
+        let splits_at = |time: UnixMs| first.arrival.time() < Some(time) && Some(time) <= last.arrival.time();
+        let has_bound = || {
+            ends_at(*destroyed_through)
+                || self.present.subject.is_some_and(|subject| starts_at(subject) || starts_at(subject.next()))
+                || withdrawals.iter().any(|(start, end)| starts_at(*start) || end.is_some_and(starts_at))
+                || self.current.is_some_and(|period| ends_at(period.after(self.role)) || splits_at(period.since()))
+                || self.ended.iter().any(|EndedPeriod { positions, times }| {
+                    starts_at(positions.start)
+                        || starts_at(positions.end)
+                        || splits_at(times.start)
+                        || splits_at(times.end)
+                })
+                || ends_at(Some(self.present.before_history))
+                || splits_at(self.present.history_since)
+        };
+        !ends_at(*local_through) && (self.role == Role::Mirror || !has_bound())
     }
 
     fn is_in_current_period(&self, current: Period, entry: Entry) -> bool {

@@ -3,12 +3,26 @@
 
 mod allowance;
 mod audit;
+mod block;
 mod compare;
+mod entry;
+mod group;
 mod index;
+mod known;
 mod signal;
+mod survey;
+#[cfg(test)]
+mod tests;
 
 pub use allowance::Allowance;
 pub use audit::{Check, CheckId, Ledger, Missing, Refusals, Tally};
-pub use compare::{Comparison, Readable, describe_range};
-pub use index::{Index, Item, Key, MAX_ENTRIES, Phase, Point, Range, State, authored, key_of, site_hash};
-pub use signal::{Archived, Assembly, MAX_ID_BYTES, MAX_KEYS, Piece, Request, Response, Signal, has_signal_id};
+pub use block::Slot;
+pub use compare::{Comparison, Readable, Settled, describe_range, oldest_kept};
+pub use entry::{Item, Key, Point, Range, State, Sum, authored, key_of, site_hash};
+pub use group::{Group, Share};
+pub use index::{BLOCK_POSITIONS, Index, Unread};
+pub use known::Known;
+pub use signal::{
+    Archived, Assembly, Detail, Keep, MAX_ID_BYTES, MAX_KEYS, Piece, Points, Request, Response, Signal, has_signal_id,
+};
+pub use survey::{Filter, Memo, Order, Survey};

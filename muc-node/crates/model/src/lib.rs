@@ -17,6 +17,7 @@ pub mod cluster;
 pub mod config;
 pub mod conversation;
 pub mod defaults;
+pub mod digest;
 pub mod fault;
 pub mod files;
 pub mod gcra;

@@ -204,6 +204,15 @@ pub enum Query {
         /// Maximum number of rooms.
         max: usize,
     },
+    /// The digests of a room log, ordered by position. Returns [`QueryResult::Digests`].
+    Digests {
+        /// The room.
+        room: RoomId,
+        /// The lowest first position.
+        from: Seq,
+        /// Maximum number of digests.
+        max: usize,
+    },
     /// Files and their data.
     File(FileQuery),
 }
@@ -267,6 +276,8 @@ pub enum QueryResult {
     PeerProtocols(std::collections::BTreeMap<Box<str>, u32>),
     /// The addresses of one page of shared rooms.
     SharedRooms(Vec<BareJid>),
+    /// Digests of one room log.
+    Digests(Vec<crate::digest::DigestRow>),
     /// The records of files.
     Files(Vec<FileRow>),
     /// A file with a part of its data.

@@ -465,6 +465,8 @@ pub enum Row {
     Delivered(Box<str>),
     /// Changes a file of the room. It must not be written lazily, because the order of the changes matters.
     File(FileId, FileChange),
+    /// Inserts or replaces a digest of the log, if the room exists (key: first position).
+    Digest(crate::digest::DigestRow),
 }
 
 /// The newest entries of a room log, which may not have reached a remote domain. The node that previously hosted the

@@ -54,6 +54,7 @@ mod cluster;
 pub mod code;
 #[cfg(feature = "conformance")]
 pub mod conformance;
+mod digests;
 mod error;
 mod faulty;
 pub mod files;

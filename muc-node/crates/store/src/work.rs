@@ -39,6 +39,7 @@ impl VisitRun {
 /// | `Log` | appends | the room is not stored; the position is taken or 0 |
 /// | `UpsertLog` | inserts or replaces, without requiring delivery | the room is not stored; the position is 0 |
 /// | `Delivered` | clears the undelivered position for that domain | never |
+/// | `Digest` | inserts or replaces, if the room exists | never |
 /// | `File` | see [`FileChange`] | never |
 /// | `FmucKey` | inserts, unless present (key: origin, id, digest) | the room is not stored |
 ///
@@ -228,6 +229,7 @@ impl Work {
                 }
                 // The digest may use all 64 bits, because it is only compared for equality.
                 Row::FmucKey(k) => fits("position", k.seq.0).and(fits("time", k.at.0))?,
+                Row::Digest(d) => fits("position", d.first.0).and(fits("position", d.last.0))?,
                 Row::Tombstone(t) => fits("time", t.destroyed_at.0)?,
                 Row::RoomGone
                 | Row::OccupantGone { .. }
@@ -254,6 +256,7 @@ pub fn estimated_row_bytes(row: &Row) -> usize {
         Row::Presence { presence, .. } => presence.len() + 64,
         Row::Log(l) | Row::UpsertLog(l) => l.payload.len() + 96,
         Row::Vcard(vcard) => vcard.len(),
+        Row::Digest(d) => d.body.len(),
         Row::Tombstone(t) => t.jid.as_str().len() + 8 * t.other_owners.len(),
         Row::Record(r) => r.key.len() + r.body.len(),
         Row::File(_, FileChange::Chunk { data, checkpoint, .. }) => data.len() + checkpoint.len(),

@@ -101,7 +101,7 @@ impl World {
             lane: ownership.lane,
             host: warren_node::host::Settings {
                 check_invariants: true,
-                faults: FaultInjection::shard(self.injection),
+                faults: FaultInjection::shard(self.injection, self.plan.seed),
                 ..warren_node::host::Settings::default()
             },
             egress: warren_egress::Settings {

@@ -3,7 +3,8 @@
 //! printed, and belongs in `regressions` once it passes.
 //!
 //! `SEED=7` runs that seed, and traces the shrunk plan if it fails. `SEEDS=800` runs 800 seeds, starting at `SEED` or 0.
-//! `SHRINK=0` shrinks no plan, and traces the whole plan of a single seed.
+//! `SHRINK=0` shrinks no plan, and traces the whole plan of a single seed. With an odd seed, the short logs behave
+//! like long ones in a comparison.
 
 mod alerts;
 mod deliberate;
@@ -69,6 +70,8 @@ fn run_seeds(draw: fn(u64) -> Plan) {
     let mut failures = BTreeMap::<&str, Vec<u64>>::new();
     for seed in (0..count).map(|number| first.unwrap_or_default() + number) {
         let plan = draw(seed);
+        let faults = FaultInjection { small_archive_blocks: seed % 2 == 1, ..FaultInjection::default() };
+        let run = |plan: &Plan, is_traced| run_with_faults(plan, faults, is_traced);
         match run(&plan, count == 1 && max_shrunk == 0) {
             Ok(used) => used.into_iter().for_each(|excuse| *excuses.entry(excuse).or_default() += 1),
             Err(failure @ Failure { kind, .. }) => {

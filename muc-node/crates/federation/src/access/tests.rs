@@ -181,3 +181,32 @@ fn forgetting_a_period_never_opens_a_withdrawal() {
     room.access.record_join(SHIP, Role::Upstream, Seq(0));
     assert_eq!(room.table(Role::Upstream, in_sequence), "#####.....".repeat(MAX_ENDED_PERIODS) + &".".repeat(20));
 }
+
+#[test]
+fn entries_that_count_as_uniform_have_one_verdict() {
+    let peer = BareJid::new(&format!("ops@{SHIP}")).unwrap();
+    let from_hub = |n| Entry { arrival: Arrival::FromHub(at(n)), ..in_sequence(n) };
+    for role in [Role::Downstream, Role::Visitor, Role::Upstream, Role::Mirror, Role::Source] {
+        let mut first_period = Room { subject: Some(2), ..Room::default() };
+        first_period.share(9, true, role);
+        first_period.head = 20;
+        let mut copy = Room::with_withdrawal(role);
+        copy.access.keep_local(Seq(2));
+        copy.access.record_destruction(Seq(6));
+        copy.access.update_source(false, Seq(16));
+        copy.access.update_source(true, Seq(18));
+        let mut unjoined = Room::default();
+        unjoined.share(9, true, role);
+        unjoined.head = 6;
+        for room in [first_period, copy, unjoined, Room::with_withdrawal(role)] {
+            let reader = room.access.reader(&peer, role, room.present());
+            for entry in [in_sequence, recovered, from_hub] {
+                let uniform: Vec<_> = (1..20).filter(|n| reader.is_uniform(entry(*n), entry(n + 1))).collect();
+                assert!(uniform.len() > 8, "{role:?}");
+                for n in uniform {
+                    assert_eq!(room.permits(role, entry(n)), room.permits(role, entry(n + 1)), "{role:?} {n}");
+                }
+            }
+        }
+    }
+}

@@ -9,7 +9,8 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use warren_model::{RoomInstance, Seq, UnixMs};
 
-use super::index::{Key, Point, Range};
+use super::compare::Settled;
+use super::entry::{Key, Point, Range};
 use crate::Record;
 
 /// Each refusal rewrites a record of up to 9 KiB.
@@ -86,6 +87,8 @@ pub struct Ledger {
     removals_confirmed: CheckId,
     pub equal_at: Option<UnixMs>,
     pub refusals: Refusals,
+    #[serde(default, skip_serializing_if = "Settled::is_empty")]
+    pub settled: Settled,
 }
 
 impl Record for Ledger {
@@ -128,6 +131,7 @@ impl Ledger {
     /// Records that this room has lost entries.
     pub fn on_loss(&mut self, now: UnixMs) {
         self.intact_since = self.intact_since.map(|since| since.max(now));
+        self.settled = Settled::default();
         self.must_compare = true;
     }
 
@@ -235,6 +239,10 @@ impl Missing {
         self.more += u64::from(!is_new);
         self.is_unreported |= !is_reported;
         is_new
+    }
+
+    pub fn contains(&self, key: Key) -> bool {
+        self.keys.contains(&key)
     }
 
     /// Drops the count of further entries, which a comparison of the whole archive is about to repeat.

@@ -17,7 +17,7 @@ use warren_model::{LogKind, UnixMs};
 use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::audit::{Check, CheckId};
-use super::index::{Key, Range, State, hash};
+use super::entry::{Key, Point, Range, State, hash};
 use crate::ids::may_be_issued_by;
 use crate::{Restriction, Version, wire};
 
@@ -50,10 +50,11 @@ pub enum Signal {
     Checked(CheckId, Option<Range>, bool),
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Request {
     Compare {
         range: Range,
+        /// Like `count`, it covers only the sender's entries that the source may have.
         digest: u64,
         count: usize,
         /// Only in the first request: evidence of the sender's oldest messages.
@@ -65,9 +66,9 @@ pub enum Request {
         /// Covers only the messages that the source has logged since the start of its audit.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         audit: bool,
-        /// The sender's retention keeps only this many messages, so the source leaves out its older ones.
+        /// The sender's retention would delete the older messages, so the source leaves them out.
         #[serde(default, skip_serializing_if = "Option::is_none")]
-        keep: Option<u32>,
+        keep: Option<Keep>,
         /// The sender has lost data, so it may have been admitted before its oldest message.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         lost: bool,
@@ -75,19 +76,59 @@ pub enum Request {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         withdrawn: Vec<Range>,
     },
-    Fetch(Vec<Key>),
+    Fetch(Points<Detail>),
     /// Asks a hub or its standby since when each site may read the room.
     Admissions,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Keep {
+    Newest(u32),
+    /// Where those begin, according to the source's earlier response.
+    From(Point),
+}
+
+/// How much of an entry the sender asks for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Detail {
+    Whole,
+    /// The sender would refuse the entry, and only checks whether it has it under another time.
+    Id,
+}
+
+/// Ascending points, each with a value. To save bytes, a time is the difference to the previous one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Points<T>(Vec<(u64, Key, T)>);
+
+impl<T: Copy> Points<T> {
+    pub fn iter(&self) -> impl Iterator<Item = (Point, T)> {
+        self.0.iter().scan(0_u64, |time, (step, key, value)| {
+            *time = time.wrapping_add(*step);
+            Some(((UnixMs(*time), *key), *value))
+        })
+    }
+
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+}
+
+impl<T> FromIterator<(Point, T)> for Points<T> {
+    fn from_iter<I: IntoIterator<Item = (Point, T)>>(points: I) -> Self {
+        let steps = points.into_iter().scan(0, |previous, ((time, key), value)| {
+            Some((time.0.wrapping_sub(std::mem::replace(previous, time.0)), key, value))
+        });
+        Self(steps.collect())
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
 pub enum Response {
     Equal,
-    /// Ascending ranges that cover the source's entries, with their digests. The flag is set if the source has older
-    /// entries than it can serve.
-    Parts(Vec<(Range, u64)>, bool),
+    /// Ascending ranges that cover the source's entries, with their digests. The point is that for [`Keep::From`].
+    Parts(Vec<(Range, u64)>, Option<Point>),
     /// The entries of the range. The flag marks those that the source has received from upstream.
-    Keys(Vec<(Key, State, bool)>),
+    Keys(Points<(State, bool)>),
     /// The number of requested keys that were handled, and those of their entries that exist.
     Entries(usize, Vec<Archived>),
     Admissions(BTreeMap<Box<str>, UnixMs>),
@@ -220,6 +261,22 @@ impl Assembly {
 }
 
 impl Archived {
+    /// The entry for [`Detail::Id`].
+    #[must_use]
+    pub fn without_content(self) -> Self {
+        let xml = ByteBuf::new();
+        Self {
+            written: None,
+            author: None,
+            nick: Box::default(),
+            client_id: None,
+            lang: None,
+            xml,
+            files: Vec::new(),
+            ..self
+        }
+    }
+
     pub fn kind(&self) -> LogKind {
         if self.subject { LogKind::Subject } else { LogKind::Message }
     }

@@ -349,7 +349,10 @@ impl HostedRoom {
         }
         for (room_read, query) in reads {
             let read = cx.shared.register_read(self.key);
-            cx.out.push_back(Out::Read { read, query: query.clone() });
+            let needs_turn = self.room().is_some_and(|room| room.is_archive_read(room_read));
+            if !needs_turn || cx.shared.comparisons.admit(self.key, read) {
+                cx.out.push_back(Out::Read { read, query: query.clone() });
+            }
             self.reads.insert(read, PendingRead { room_read, query, serves_user, retry_at: None });
         }
         self.report_withdrawal(item.as_ref(), true, cx);

@@ -22,6 +22,7 @@ enum Key {
     Foreign(BareJid, Box<str>, u64),
     Delivered(Box<str>),
     File(FileId),
+    Digest(Seq),
 }
 
 fn key(row: &Row) -> Key {
@@ -40,6 +41,7 @@ fn key(row: &Row) -> Key {
         Row::FmucKey(row) => Key::Foreign(row.origin.clone(), row.id.clone(), row.digest),
         Row::Delivered(remote) => Key::Delivered(remote.clone()),
         Row::File(id, _) => Key::File(*id),
+        Row::Digest(row) => Key::Digest(row.first),
     }
 }
 

@@ -26,6 +26,7 @@
 
 mod barrier;
 pub(crate) mod command;
+mod comparisons;
 mod deadlines;
 mod dedup;
 mod deferred;
@@ -445,5 +446,6 @@ impl RoomHost {
             self.keys_by_jid.remove(&hosted.jid);
             self.rooms.remove(&key);
         }
+        self.advance_comparisons();
     }
 }

@@ -9,6 +9,7 @@ use warren_room::{Effect, ReadId, Site};
 use warren_xmpp::broadcast::PathState;
 
 use crate::admission::capacity::Capacity;
+use crate::host::comparisons::Comparisons;
 use crate::host::hosted::RoomKey;
 use crate::host::io::{Epochs, Settings};
 use crate::host::ownership::Freeze;
@@ -38,6 +39,7 @@ pub(super) struct Shared {
     /// See [`crate::host::RoomHost::sent_bytes`].
     pub sent_bytes: usize,
     pub window: Window,
+    pub comparisons: Comparisons,
     pub capacity: Capacity,
     /// Bytes of the stanzas that back-pressure has deferred in all rooms. While the host runs code for one room, that
     /// room's share is temporarily subtracted.
@@ -60,6 +62,7 @@ impl Shared {
             effects: Vec::new(),
             sent_bytes: 0,
             window: Window::default(),
+            comparisons: Comparisons::default(),
             capacity: Capacity::default(),
             deferred_bytes: 0,
             last_write_id: 0,

@@ -9,10 +9,10 @@
 //!
 //! - `audit`, `tally`, `holes`, `relayed`: find out when to compare
 //! - `inventory`: which rooms a site holds for a recovering peer
-//! - `index`: builds a summary of the whole log in memory
+//! - `index`: the digests of the log, and the few blocks of it that are in memory
 //! - `pull`, `session`: the stored progress for one source, and the running comparison
 //! - `deletions`: what the room has deleted on purpose, and so neither fetches nor misses
-//! - `accept`: logs the entries that the room admits
+//! - `lookup`, `accept`: find out what the log has of a fetched page, and log the entries that the room admits
 //! - `serve`: the source's side
 //! - `evidence`: since when a site was permitted, after the source has lost its data
 //! - `announce`: tells the occupants and the other peers
@@ -28,6 +28,7 @@ mod holes;
 mod ids;
 mod index;
 mod inventory;
+mod lookup;
 mod maintenance;
 mod pull;
 mod relayed;
@@ -35,11 +36,11 @@ mod serve;
 mod session;
 mod tally;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::archive::{self, Index, Piece, Response, Signal};
+use warren_federation::archive::{self, Key, Piece, Response, Signal};
 use warren_federation::{ReadId, Record};
 use warren_model::gcra::Gcra;
 use warren_model::query::Trimmed;
@@ -49,6 +50,8 @@ use warren_xmpp::{Condition, Stanza, StanzaError};
 
 use announce::Announcer;
 use audit::Audits;
+use index::IndexState;
+use lookup::Lookup;
 use maintenance::Maintenance;
 use pull::Pull;
 use relayed::RelayedPulls;
@@ -86,6 +89,8 @@ enum Purpose {
     /// The next page for a check to or from this peer.
     Tally(BareJid, tally::Side),
     Holes,
+    /// What the log has of the entries with which this source has answered the request with this number.
+    Lookup(BareJid, u64),
     /// The entries that the site with this domain has requested.
     Serve(Box<str>),
     /// An entry that this source has removed.
@@ -107,8 +112,12 @@ struct Read {
 /// The state of the repairs in one room, in both roles.
 #[derive(Debug, Default)]
 pub(super) struct Repairs {
-    index: Index,
+    index: IndexState,
     pulls: BTreeMap<BareJid, Pull>,
+    /// By source.
+    lookups: BTreeMap<BareJid, Lookup>,
+    /// The entries that the running step of a pull has found in the log, or removed. No source's count includes them.
+    settled_keys: BTreeSet<Key>,
     /// The latest request of each site.
     jobs: BTreeMap<Box<str>, Job>,
     /// Limits the entries that each site has the room compare.
@@ -161,9 +170,9 @@ impl Repairs {
         pulls.filter_map(|(_, pull)| pull.session.as_mut()).for_each(Session::hurry);
     }
 
-    /// Whether the index has a moderation of the message `id`, or a retraction by its author.
+    /// Whether the log has a moderation of the fetched message `id`, or a retraction by its author.
     pub(super) fn has_removal_of(&self, id: &str, author: Option<&Jid>) -> bool {
-        self.index.has_retraction_of(id, author)
+        self.lookups.values().any(|lookup| lookup.known.has_retraction_of(id, author))
     }
 
     fn wake_at(&mut self, time: Duration) {
@@ -231,7 +240,7 @@ impl Repair<'_> {
         if repairs.due.take().is_none()
             && repairs.jobs.is_empty()
             && repairs.pulls.is_empty()
-            && repairs.index.is_absent()
+            && repairs.index.is_closed()
             && repairs.announcer.is_empty()
             && self.room.log.order().runs().is_empty()
         {
@@ -247,10 +256,10 @@ impl Repair<'_> {
     pub(crate) fn on_repair_read(&mut self, id: ReadId, answer: QueryResult) {
         let Some(Read { purpose, rewrites }) = self.repairs().reads.remove(&id) else { return };
         match (purpose, answer) {
-            (Purpose::Index, answer) => self.on_index_read(answer),
+            (Purpose::Index, answer) => self.on_index_read(answer, rewrites != self.room.log.rewrites()),
+            (Purpose::Lookup(source, request), answer) => self.on_lookup_read(source, request, answer),
             (Purpose::Tally(peer, side), QueryResult::Log(rows)) => self.on_tally_read(&peer, side, rows),
-            (Purpose::Holes, QueryResult::Log(rows)) => self.on_positions_read(&rows),
-            (Purpose::Holes, QueryResult::Trimmed(trimmed)) => self.finish_scan_for_holes(trimmed),
+            (Purpose::Holes, answer) => self.on_seal_read(answer),
             (Purpose::Files(source, through), QueryResult::Files(files)) => {
                 self.count_recovered_files(&source, through, &files);
             }

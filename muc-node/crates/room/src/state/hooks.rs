@@ -66,6 +66,8 @@ pub struct FaultInjection {
     pub peer_mentions_ignored: bool,
     /// Lets every reaction to an urgent message overtake, not only a user's first.
     pub later_reactions_overtake: bool,
+    /// Is no bug: gives the index of the archive such small blocks that a short log behaves like a long one.
+    pub small_archive_blocks: bool,
 }
 
 /// The test switches of a room. All are off in production.

@@ -33,6 +33,10 @@ pub struct RoomHarness {
     pub now: Now,
     /// Whether each page is reported as delivered at once. Otherwise, it gets no report.
     pub reports_pages: bool,
+    /// The log rows that the reads have returned.
+    pub rows_read: usize,
+    /// They outlast a restart.
+    faults: warren_room::FaultInjection,
     site: Arc<Site>,
     keys: Keys,
     pub store: Model,
@@ -69,6 +73,8 @@ impl RoomHarness {
             room,
             now,
             reports_pages: true,
+            rows_read: 0,
+            faults: warren_room::FaultInjection::default(),
             site,
             keys,
             store,
@@ -203,6 +209,7 @@ impl RoomHarness {
                 Some((max, false)) => rows.truncate(max),
                 None => {}
             }
+            self.rows_read += rows.len();
         }
         Some(Input::Answer { read, answer })
     }
@@ -241,7 +248,14 @@ impl RoomHarness {
         let (room, effects) = self.load();
         self.room = room;
         self.room.enable_invariant_checks();
+        self.room.inject_faults(self.faults);
         self.execute(&effects);
+    }
+
+    /// Makes a comparison treat a short log like a long one.
+    pub fn use_small_archive_blocks(&mut self) {
+        self.faults.small_archive_blocks = true;
+        self.room.inject_faults(self.faults);
     }
 
     /// Writes rows to the store in one transaction. The room is not informed.

@@ -2,6 +2,7 @@
 
 mod audit;
 pub mod fleet;
+mod long_archive;
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;

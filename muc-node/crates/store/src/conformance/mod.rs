@@ -4,6 +4,7 @@ mod amendments;
 mod archive;
 mod backlog;
 pub mod cluster;
+mod digests;
 mod files;
 mod lost_commits;
 mod moves;
@@ -60,6 +61,7 @@ pub fn suite<F: Fixture>(fixture: &mut F) {
     archive::messages_are_read_from_both_ends(&mut fixture.open());
     amendments::index_of_amendments_follows_the_log(&mut fixture.open());
     amendments::amendments_are_limited_in_rows_and_bytes(&mut fixture.open());
+    digests::digest_ends_with_a_change_of_its_messages(&mut fixture.open());
     lost_commits::commit_after_an_unexpected_batch_is_fenced(&mut fixture.open());
     lost_commits::recreated_store_does_not_reuse_lane_ids(fixture);
     duplicate_log_position_rejects_the_whole_group(&mut fixture.open());

@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use jid::{BareJid, Jid};
 use warren_model::backlog::DeletedBacklog;
+use warren_model::digest::DigestRow;
 use warren_model::fault::injected;
 use warren_model::files::FileId;
 use warren_model::recovery::RecoveryRecord;
@@ -76,6 +77,7 @@ struct Room {
     deleted_backlogs: BTreeMap<String, DeletedBacklog>,
     records: BTreeMap<Box<str>, RecordRow>,
     log: BTreeMap<Seq, Arc<LogRow>>,
+    digests: BTreeMap<Seq, DigestRow>,
     /// The ids of messages from other sites, for deduplication. The key is the issuing room, the id and the message
     /// digest. The digest is an `i64`, as in SQL, so that all backends sort these records in the same order.
     keys: BTreeMap<(String, Box<str>, i64), FmucKeyRow>,
@@ -95,9 +97,24 @@ impl Room {
             deleted_backlogs: BTreeMap::new(),
             records: BTreeMap::new(),
             log: BTreeMap::new(),
+            digests: BTreeMap::new(),
             keys: BTreeMap::new(),
             routed: BTreeMap::new(),
             undelivered: BTreeMap::new(),
+        }
+    }
+
+    /// Stands for the triggers of the databases.
+    fn delete_digests_of(&mut self, old: &LogRow) {
+        if matches!(old.kind, LogKind::Message | LogKind::Subject) {
+            self.digests.retain(|_, digest| !(digest.first..=digest.last).contains(&old.seq));
+        }
+    }
+
+    fn delete_rows(&mut self, is_deleted: impl Fn(Seq) -> bool) {
+        let deleted: Vec<_> = self.log.extract_if(.., |seq, _| is_deleted(*seq)).collect();
+        for (_, row) in deleted {
+            self.delete_digests_of(&row);
         }
     }
 
@@ -145,6 +162,13 @@ impl Model {
     /// Disables safety checks for the simulator. Clones inherit the setting.
     pub fn inject_faults(&mut self, faults: FaultInjection) {
         self.faults = faults;
+    }
+
+    /// Deletes rows of a room's log as another program would, for tests of their repair.
+    pub fn delete_log_rows(&mut self, room: RoomId, is_deleted: impl Fn(Seq) -> bool) {
+        if let Some(room) = self.rooms.get_mut(&room) {
+            Arc::make_mut(room).delete_rows(is_deleted);
+        }
     }
 
     /// Infallible version of [`Backend::take_over`].
@@ -324,7 +348,7 @@ impl Model {
                 let Some(room) = self.rooms.get_mut(id).map(Arc::make_mut) else { return };
                 let subject = room.row.subject_seq;
                 room.record_deletion(*log);
-                room.log.retain(|seq, _| seq > log || *seq == subject);
+                room.delete_rows(|seq| seq <= *log && seq != subject);
                 room.keys.retain(|_, key| *keys == Seq(0) || key.seq > *keys);
                 if *log > Seq(0) {
                     room.row.low = room.row.low.max(log.next());
@@ -443,7 +467,12 @@ impl Model {
                 spans.extend(id, l.seq);
             }
             Row::UpsertLog(l) => {
-                room.log.insert(l.seq, Arc::new(l.clone()));
+                if let Some(old) = room.log.insert(l.seq, Arc::new(l.clone())) {
+                    room.delete_digests_of(&old);
+                }
+            }
+            Row::Digest(digest) => {
+                room.digests.insert(digest.first, digest.clone());
             }
             Row::FmucKey(k) => {
                 let key = (k.origin.as_str().to_owned(), k.id.clone(), k.digest.cast_signed());

@@ -84,6 +84,10 @@ impl Model {
             // They are written like accounts, which the model lacks.
             Query::PeerProtocols => QueryResult::PeerProtocols(std::collections::BTreeMap::new()),
             Query::ServiceBans => QueryResult::ServiceBans(self.service_bans.values().cloned().collect()),
+            Query::Digests { room, from, max } => {
+                let digests = self.rooms.get(room).into_iter().flat_map(|room| room.digests.range(from..));
+                QueryResult::Digests(digests.take(*max).map(|(_, digest)| digest.clone()).collect())
+            }
             Query::File(query) => self.query_files(query),
             Query::Objects => QueryResult::Objects(self.objects.values().map(Into::into).collect()),
         }

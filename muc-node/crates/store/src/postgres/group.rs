@@ -83,6 +83,8 @@ pub enum RoomChange<'a> {
     Tombstone(Shard, &'a warren_model::rows::Tombstone),
     /// The room's vCard is replaced.
     Vcard(RoomId, &'a [u8]),
+    /// A digest of the room's log is inserted or replaced.
+    Digest(RoomId, &'a warren_model::digest::DigestRow),
 }
 
 /// The final change to one key.
@@ -211,7 +213,7 @@ impl<'a> Segment<'a> {
     fn must_end_before(&self, room: RoomId, row: &Row) -> bool {
         let written = |change: Option<bool>| change == Some(true);
         match row {
-            Row::Room(_) | Row::RoomGone => self.touched.contains(&room),
+            Row::Room(_) | Row::RoomGone | Row::Digest(_) => self.touched.contains(&room),
             Row::OccupantGone { jid, nick } => {
                 let key = (room, jid.as_str(), &**nick);
                 written(self.occupants.get(&key).map(Change::is_write))
@@ -242,6 +244,7 @@ impl<'a> Segment<'a> {
             Row::RoomGone => return self.rooms.push(RoomChange::Destroy(room)),
             Row::Tombstone(tombstone) => return self.rooms.push(RoomChange::Tombstone(shard, tombstone)),
             Row::Vcard(vcard) => return self.rooms.push(RoomChange::Vcard(room, vcard)),
+            Row::Digest(digest) => return self.rooms.push(RoomChange::Digest(room, digest)),
             Row::Occupant(o) => {
                 self.occupants.insert((room, o.jid.as_str(), &o.nick), Change::Write(o));
             }

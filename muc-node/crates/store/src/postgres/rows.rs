@@ -117,6 +117,7 @@ pub fn push_calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'
             RoomChange::Destroy(id) => out.extend(destroy::destroy(*id).into_iter().map(Call::from)),
             RoomChange::Purge(id) => out.extend(destroy::purge(*id).into_iter().map(Call::from)),
             RoomChange::Tombstone(shard, row) => out.push(tombstone::write(*shard, row).into()),
+            RoomChange::Digest(id, digest) => out.push(crate::digests::write(*id, digest).into()),
             RoomChange::Vcard(id, vcard) => out.push(write::vcard(*id, vcard).into()),
         }
     }

@@ -92,6 +92,7 @@ const STEPS: &[Step] = &[
         ..Step::new("index corrections, reactions and removals", AMENDMENTS)
     },
     super::archive::STEP,
+    crate::digests::POSTGRES_STEP,
 ];
 
 fn latest_schema() -> u32 {

@@ -21,9 +21,9 @@ pub const DESTROYED_DOMAIN: &str = "destroyed.invalid";
 pub const PURGE_ROWS: usize = 500;
 
 /// The tables from which one statement can delete all of a room's rows. A room has few rows in them, because it has a
-/// limited number of occupants, affiliations and peers.
-const BOUNDED_TABLES: [&str; 7] =
-    ["occupant", "affiliation", "peering", "room_record", "routed", "undelivered", "legacy_room"];
+/// limited number of occupants, affiliations and peers, and one digest covers thousands of log entries.
+const BOUNDED_TABLES: [&str; 8] =
+    ["occupant", "affiliation", "peering", "room_record", "routed", "undelivered", "legacy_room", "log_digest"];
 /// Tables that grow with the archive. Both have an index on `(room, seq)`.
 const ARCHIVE_TABLES: [&str; 2] = ["log", "fmuc_key"];
 

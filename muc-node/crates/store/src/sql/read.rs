@@ -96,6 +96,9 @@ pub fn run_query<D: Database>(db: &mut D, query: &Query) -> Result<QueryResult, 
             files::decode(query, db.select(statements.collect())?.into_iter().skip(1))?
         }
         Query::Memberships { user, others } => QueryResult::Memberships(memberships(db, user, others)?),
+        Query::Digests { room, from, max } => {
+            QueryResult::Digests(select_all(db, crate::digests::select(*room, *from, *max), crate::digests::read)?)
+        }
         Query::Objects => QueryResult::Objects(objects(db)?),
         Query::Recoveries => QueryResult::Recoveries(select_all(db, site_recovery::select(), site_recovery::read)?),
         Query::PeerProtocols => QueryResult::PeerProtocols(
@@ -289,9 +292,10 @@ pub fn find(room: RoomId, mark: &ArchiveRef) -> Statement<'_> {
              AND seq >= (SELECT low FROM room WHERE id = ?1)",
             [room.0.into(), seq.value(), epoch.value()],
         ),
+        // `seq + 0` keeps the planner from scanning the room by position.
         ArchiveRef::Id(id) => Statement::new(
             "SELECT seq FROM log WHERE room = ?1 AND id = ?2 AND kind <= 2 \
-             AND seq >= (SELECT low FROM room WHERE id = ?1) ORDER BY seq LIMIT 1",
+             AND seq + 0 >= (SELECT low FROM room WHERE id = ?1) ORDER BY seq + 0 LIMIT 1",
             [room.0.into(), id.value()],
         ),
         // Timestamps increase with log positions, so this does a binary search over positions. An index on the

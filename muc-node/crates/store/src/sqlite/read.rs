@@ -71,3 +71,22 @@ impl From<rusqlite::Error> for StoreError {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use warren_model::{ArchiveRef, RoomId};
+
+    use super::*;
+
+    #[test]
+    fn message_of_another_site_is_found_by_the_index_of_ids() {
+        let mut conn = Connection::open_in_memory().unwrap();
+        crate::sqlite::schema::prepare(&mut conn, std::path::Path::new("memory")).unwrap();
+        let reference = ArchiveRef::Id("far".into());
+        let Statement { sql, params } = sql::read::find(RoomId(1), &reference);
+        let mut plan = conn.prepare(&format!("EXPLAIN QUERY PLAN {sql}")).unwrap();
+        let steps = plan.query_map(params_from_iter(params), |row| row.get::<_, String>("detail")).unwrap();
+        let steps: Vec<_> = steps.map(Result::unwrap).collect();
+        assert!(steps.iter().any(|step| step.contains("INDEX log_id")), "{steps:?}");
+    }
+}

@@ -79,6 +79,7 @@ const STEPS: &[Step] = &[
         ..Step::new("index corrections, reactions and removals", AMENDMENTS)
     },
     super::archive::STEP,
+    crate::digests::SQLITE_STEP,
 ];
 
 /// Returns the schema version after all `STEPS`.

@@ -263,6 +263,7 @@ impl GroupWriter<'_> {
             }
             Row::FmucKey(k) => self.insert(&FMUC_KEY, [Value::Int(id)], k),
             Row::File(file, change) => self.execute_all(files::change(room, file, change)),
+            Row::Digest(digest) => self.execute(crate::digests::write(room, digest)),
             Row::Delivered(remote) => {
                 self.run("DELETE FROM undelivered WHERE room = ?1 AND remote = ?2", params![id, remote])
             }

@@ -2,6 +2,7 @@
 
 mod barrier;
 mod command;
+mod comparisons;
 mod deferred;
 mod full_store;
 mod lifecycle;

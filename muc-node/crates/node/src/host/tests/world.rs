@@ -227,7 +227,7 @@ impl World {
             Out::Read { read, query: Query::Page { room, after, max } } => {
                 self.reads.push_back((room, read, after, max));
             }
-            Out::Read { read, query: Query::Find { .. } | Query::Messages { .. } } => {
+            Out::Read { read, query: Query::Find { .. } | Query::Messages { .. } | Query::Trimmed { .. } } => {
                 self.archive_reads.push_back(read);
             }
             Out::Release { room, effects, at, .. } => {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid, ResourcePart};
 use serde_bytes::ByteBuf;
-use warren_federation::archive::{Archived, MAX_ID_BYTES, Range, State, key_of};
+use warren_federation::archive::{Archived, Key, MAX_ID_BYTES, Range, State, key_of};
 use warren_federation::{Record, Refusal, origin_time};
 use warren_model::archive_order::Run;
 use warren_model::fault::injected;
@@ -29,29 +29,36 @@ use crate::state::{DecodedRow, Entry};
 const MAX_LATE_AGE: Duration = Duration::from_hours(24);
 
 impl Repair<'_> {
-    /// Logs a page in one transaction.
+    /// Logs a page in one transaction. The room has asked only for the ids of the entries in `unwanted`.
     pub(super) fn accept_archive_page(
         &mut self,
         source: &BareJid,
         pull: &mut Pull,
         session: &mut Session,
         entries: Vec<Archived>,
+        unwanted: &[Key],
     ) {
         let head = self.room.log.head();
         let mut subject = self.room.log.subject().map(|subject| subject.row.seq);
         for mut entry in entries {
             let key = key_of(&entry.id, &entry.by);
-            if let Some((_, item)) = self.archive_index().get(key) {
-                if item.state < entry.state {
+            if let Some(item) = self.known_item(source, key) {
+                self.repairs().settled_keys.insert(key);
+                if item.state < entry.state && !unwanted.contains(&key) {
                     session.removals.push_back((item.seq, entry));
                 }
                 continue;
             }
-            let ledger = self.room.peer_features.repairs.audits.ledger(source);
-            if !pull.is_called() && ledger.is_some_and(|ledger| ledger.refusals.covers((entry.time, key))) {
+            if unwanted.contains(&key) {
+                if entry.state == State::Intact && entry.time >= self.wanted_since(source, pull) {
+                    self.count_missing(source, pull, session, key);
+                }
                 continue;
             }
-            if self.has_alias_of(&entry)
+            if entry.time < session.fetches_from || !pull.is_called() && self.has_refused(source, (entry.time, key)) {
+                continue;
+            }
+            if self.has_alias_of(source, &entry)
                 || injected(self.room.hooks.faults().own_messages_not_recovered) && entry.by == *self.room.info.jid()
             {
                 continue;
@@ -114,9 +121,11 @@ impl Repair<'_> {
     }
 
     /// Whether the log has the entry under an id that another room has issued.
-    fn has_alias_of(&self, entry: &Archived) -> bool {
+    fn has_alias_of(&self, source: &BareJid, entry: &Archived) -> bool {
         let authored = entry.client_id.as_deref().zip(entry.author.as_ref());
-        authored.is_some_and(|(id, author)| self.archive_index().has_alias(entry.time, &entry.by, id, author))
+        authored
+            .zip(self.known(source))
+            .is_some_and(|((id, author), known)| known.has_alias(entry.time, &entry.by, id, author))
     }
 
     fn handle_refused_entry(
@@ -139,12 +148,12 @@ impl Repair<'_> {
             Refusal::NotVouched | Refusal::NotAdmitted | Refusal::WrongRoute | Refusal::NoVoice
                 if entry.state == State::Intact =>
             {
-                self.count_missing(pull, session, key);
+                self.count_missing(source, pull, session, key);
             }
             Refusal::Malformed if pull.is_called() => {
                 pull.fail("some of its messages are malformed, or too large for this site");
             }
-            Refusal::Malformed => self.count_missing(pull, session, key),
+            Refusal::Malformed => self.count_missing(source, pull, session, key),
             _ => {}
         }
     }
@@ -257,7 +266,7 @@ impl Repair<'_> {
         }
         let has_files = !message.files.is_empty();
         let ingress = (entry.by != *info.jid()).then_some(source);
-        let low = self.archive_index().low;
+        let low = self.room.peer_features.repairs.trimmed.low;
         let is_hole = self.room.federation.lineage.acked_position(info, &self.room.log, &entry.id).is_some();
         self.room.federation.recovered.insert(
             key_of(&entry.id, &entry.by),
@@ -274,20 +283,23 @@ impl Repair<'_> {
             ..Entry::new(entry.kind(), Payload::Message(message))
         });
         if !is_late {
-            self.place_recovered(&logged);
+            self.place_recovered(source, &logged);
         }
         self.room.peer_features.status.on_logged(&logged);
         if has_files && !injected(self.room.hooks.faults().files_not_recovered) {
             self.room.files().exchange_for_repair(source);
             attach_files(self.room, &logged, &file_source);
         }
-        let target = retract::target(content).and_then(|id| self.archive_index().get(key_of(&id, &entry.by)));
+        let target = retract::target(content).map(|id| key_of(&id, &entry.by));
+        let removed = target.filter(|_| author.is_some() || entry.nick.is_empty());
+        self.repairs().settled_keys.extend(removed.into_iter().chain([key_of(&entry.id, &entry.by)]));
+        let target = target.and_then(|key| self.known_item(source, key));
         if entry.state == State::Removed {
             retract::remember_removal(self.room, &logged);
         } else if is_late {
             self.room.outbox.push(crate::Effect::MessageLogged);
             message::publish(self.room, &logged, content);
-        } else if !entry.subject && target.is_some_and(|(_, item)| item.state == State::Intact) {
+        } else if !entry.subject && target.is_some_and(|item| item.state == State::Intact) {
             retract::apply_retraction(self.room, &logged, content);
         }
         self.maintain_index();
@@ -295,13 +307,13 @@ impl Repair<'_> {
     }
 
     /// Shows a new entry before all that are newer.
-    fn place_recovered(&mut self, logged: &DecodedRow) {
+    fn place_recovered(&mut self, source: &BareJid, logged: &DecodedRow) {
         let LogRow { seq, sent_at, .. } = logged.row;
-        let index = &self.room.peer_features.repairs.index;
-        let after = Seq(index.first_newer(sent_at).unwrap_or(seq).0 - 1);
+        let after = Seq(self.first_newer(source, sent_at).unwrap_or(seq).0 - 1);
+        let lookup = self.room.peer_features.repairs.lookups.get(source);
         let first_later = |run: &Run| {
-            let later = index.range(Range::of_times(UnixMs(sent_at.0 + 1), run.last_at));
-            later.map(|(_, item)| item.seq).find(|seq| run.contains(*seq))
+            let later = lookup?.known.range(Range::of_times(UnixMs(sent_at.0 + 1), run.last_at));
+            later.map(|item| item.seq).find(|seq| run.contains(*seq))
         };
         self.room.log.order_mut().place(seq, sent_at, logged.payload.encode().len() as u64, after, first_later);
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::archive::{Check, CheckId, Key, Ledger, Point, Range, Signal};
+use warren_federation::archive::{Check, CheckId, Key, Ledger, Point, Range, Settled, Signal};
 use warren_federation::{ArchiveStatus, PeeringEvent, Record};
 use warren_model::backoff::Backoff;
 use warren_model::{LogRow, PeeringState, RecordRow, Seq, UnixMs};
@@ -100,6 +100,10 @@ impl Audits {
 
     pub(super) fn ledger(&self, peer: &BareJid) -> Option<&Ledger> {
         self.peers.get(peer).map(|audit| &audit.ledger)
+    }
+
+    pub(super) fn settled(&mut self, peer: &BareJid) -> Option<&mut Settled> {
+        self.peers.get_mut(peer).map(|audit| &mut audit.ledger.settled)
     }
 
     /// Whether the room is about to compare its whole archive with that of `peer`.
@@ -322,9 +326,10 @@ impl Repair<'_> {
 
     /// Counts an entry that the source has, but may not supply. One that the room has refused from a relay, such as
     /// the standby, is not missing. A refusal from another peer may only mean that the peer could not vouch for it.
-    pub(super) fn count_missing(&self, pull: &mut Pull, session: &mut Session, key: Key) {
+    pub(super) fn count_missing(&mut self, source: &BareJid, pull: &mut Pull, session: &mut Session, key: Key) {
         // The source has yet to learn of the removal.
-        if self.archive_index().is_removal_target(key) {
+        if self.known(source).is_some_and(|known| known.is_removal_target(key)) {
+            self.repairs().settled_keys.insert(key);
             return;
         }
         let audits = self.room.peer_features.repairs.audits.peers.iter();
@@ -335,8 +340,8 @@ impl Repair<'_> {
         }
     }
 
-    pub(super) fn has_refused_key(&self, source: &BareJid, key: Key) -> bool {
-        self.room.peer_features.repairs.audits.ledger(source).is_some_and(|ledger| ledger.refusals.has_key(key))
+    pub(super) fn has_refused(&self, source: &BareJid, point: Point) -> bool {
+        self.room.peer_features.repairs.audits.ledger(source).is_some_and(|ledger| ledger.refusals.covers(point))
     }
 
     /// Does the work that is due. Called after each input.
@@ -549,6 +554,8 @@ impl Repair<'_> {
             audit.ledger.must_compare |= was_refused;
             if matches!((&audit.outgoing, &audit.incoming), (Outgoing::Idle, Incoming::Idle)) || was_refused {
                 this.record_result(source, audit);
+            } else if !audit.ledger.settled.is_empty() {
+                audit.ledger.save(source, &mut this.room.outbox);
             }
         });
     }

@@ -33,7 +33,7 @@ impl Repair<'_> {
     /// The time of the oldest message that retention has kept, or would keep. It needs the index.
     fn retained_since(&self) -> UnixMs {
         let trimmed = self.room.peer_features.repairs.trimmed.newest.written;
-        self.archive_cutoff().unwrap_or_default().max(after(trimmed.max(self.archive_index().omitted_through)))
+        self.archive_cutoff().unwrap_or_default().max(after(trimmed.max(self.archive_index().expired_through())))
     }
 
     /// An administrator who trusts a source for a recovery also asks for the messages of a destroyed room.

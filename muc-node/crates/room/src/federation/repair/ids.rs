@@ -103,6 +103,6 @@ impl Repair<'_> {
         }
         let key = key_of(id, by);
         blocks.values().any(|keys| keys.contains(&key))
-            || self.archive_index().get(key).is_some_and(|(_, item)| item.is_recovered)
+            || self.archive_index().get_loaded(key).is_some_and(|item| item.is_recovered())
     }
 }

@@ -230,10 +230,11 @@ impl Repair<'_> {
             } else {
                 self.repairs().pulls.insert(source.clone(), pull);
             }
+            let settled = std::mem::take(&mut self.repairs().settled_keys);
+            if !settled.is_empty() {
+                self.forget_missing(|_, key| settled.contains(&key));
+            }
             if let Some(session) = finished {
-                self.forget_missing(|repairs, _, key| {
-                    repairs.index.get(key).is_some() || repairs.index.is_removal_target(key)
-                });
                 self.report_recovery(&source);
                 self.follow_up(&source, &session);
             }
@@ -358,23 +359,23 @@ impl Repair<'_> {
     /// Called when the room has logged or refused a peer's message in sequence.
     pub(in crate::federation) fn stop_missing(&mut self, arrived: Key) {
         if self.repairs().pulls.values().any(|pull| pull.missing.count() > 0) {
-            self.forget_missing(|_, _, key| key == arrived);
+            self.forget_missing(|_, key| key == arrived);
         }
     }
 
     /// Called when the room has refused a message of `peer`. A comparison that overtook it may have counted it.
     pub(super) fn stop_missing_from(&mut self, peer: &BareJid, refused: Key) {
         if self.repairs().pulls.get(peer).is_some_and(|pull| pull.missing.count() > 0) {
-            self.forget_missing(|_, source, key| source == peer && key == refused);
+            self.forget_missing(|source, key| source == peer && key == refused);
         }
     }
 
     /// Stops counting the missing entries that have arrived in another way.
-    fn forget_missing(&mut self, has_arrived: impl Fn(&Repairs, &BareJid, Key) -> bool) {
+    fn forget_missing(&mut self, has_arrived: impl Fn(&BareJid, Key) -> bool) {
         let mut pulls = std::mem::take(&mut self.repairs().pulls);
         let mut changed = Vec::new();
         for (source, pull) in &mut pulls {
-            if !pull.missing.remove_if(|key| has_arrived(&self.room.peer_features.repairs, source, key)) {
+            if !pull.missing.remove_if(|key| has_arrived(source, key)) {
                 continue;
             }
             if pull.report.as_ref().is_some_and(|report| report.has_messages && report.failure.is_none())

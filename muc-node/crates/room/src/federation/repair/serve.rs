@@ -5,8 +5,11 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::Restriction;
-use warren_federation::access::{MAX_WITHDRAWALS, Permit};
-use warren_federation::archive::{Archived, Item, Key, MAX_KEYS, Request, Response, Signal, State, describe_range};
+use warren_federation::access::{MAX_WITHDRAWALS, Period, Permit};
+use warren_federation::archive::{
+    Archived, Detail, Group, Keep, MAX_KEYS, Memo, Order, Point, Points, Range, Request, Response, Share, Signal,
+    State, Sum, Unread, describe_range, oldest_kept,
+};
 use warren_model::fault::injected;
 use warren_model::gcra::Rate;
 use warren_model::{LogKind, LogRow, PeeringState, Seq};
@@ -20,8 +23,10 @@ use crate::state::{DecodedRow, RoomInfo};
 const PAGE_BYTES: usize = 64 << 10;
 const SLOW_PAGE_BYTES: usize = 8 << 10;
 
-/// The entries that one site can have the room compare. That takes a few milliseconds in each second.
-const COMPARISON_RATE: Rate = Rate::per_second(100_000).with_burst(Duration::from_secs(1));
+/// The entries that one site can have the room visit. That takes some tens of milliseconds in each second.
+const COMPARISON_RATE: Rate = Rate::per_second(1_000_000).with_burst(Duration::from_secs(1));
+/// Reading a row from the store costs as much as this many visits.
+const VISITS_PER_ROW: u64 = 25;
 
 /// A request that has to wait longer is dropped. The peer repeats it.
 const MAX_WAIT: Duration = Duration::from_mins(10);
@@ -34,6 +39,9 @@ pub(super) struct Job {
     request: Request,
     restriction: Option<Restriction>,
     page: Option<Page>,
+    memo: Memo,
+    /// The peer's period before the request's proofs have moved it.
+    period: Option<Period>,
     /// When the peer was told to wait. The response follows as soon as the cause has ended.
     waiting_since: Option<Duration>,
 }
@@ -41,7 +49,7 @@ pub(super) struct Job {
 #[derive(Debug, Default)]
 struct Page {
     /// The position for each remaining key, if the peer may have the entry.
-    wanted: VecDeque<Option<Seq>>,
+    wanted: VecDeque<Option<(Seq, Detail)>>,
     handled: usize,
     entries: Vec<Archived>,
     bytes: usize,
@@ -60,12 +68,15 @@ impl Repair<'_> {
         let site: Box<str> = peer.domain().as_str().into();
         self.room.joins().lift_mismatch(peer, restriction);
         // The peer repeats a request that it still needs.
-        if !self.repairs().awaits(&Purpose::Serve(site.clone())) {
-            self.repairs().jobs.insert(
-                site,
-                Job { peer: peer.clone(), number, request, restriction, page: None, waiting_since: None },
-            );
+        if self.repairs().awaits(&Purpose::Serve(site.clone())) {
+            return;
         }
+        // The reads for a long archive can outlast the peer's patience.
+        let earlier = self.repairs().jobs.remove(&site).filter(|job| job.request == request && job.peer == *peer);
+        let (memo, period) = earlier.map_or_default(|job| (job.memo, job.period));
+        let job =
+            Job { peer: peer.clone(), number, request, restriction, page: None, memo, period, waiting_since: None };
+        self.repairs().jobs.insert(site, job);
     }
 
     pub(super) fn continue_serving(&mut self) {
@@ -80,6 +91,8 @@ impl Repair<'_> {
                     response = None;
                 }
                 job.waiting_since.get_or_insert(self.now.mono);
+                // The peer may have less access afterwards.
+                job.memo = Memo::default();
             }
             if let Some(response) = response {
                 self.send_archive_signal(&job.peer, &Signal::Response(job.number, response));
@@ -145,68 +158,105 @@ impl Repair<'_> {
             }
             Request::Admissions => Some(Response::Equal),
             _ if !self.prepare_index() => None,
-            Request::Compare { range, digest, count, proofs, audit, keep, lost, withdrawn, .. } => {
-                let repairs = &mut self.room.peer_features.repairs;
-                let limiter = repairs.comparisons.entry(peer.domain().as_str().into()).or_default();
-                let ready_at = limiter.ready_at(COMPARISON_RATE);
-                if ready_at > self.now.mono {
-                    repairs.wake_at(ready_at);
-                    return None;
-                }
-                let total = repairs.index.iter().len();
-                let keep = keep.and_then(|keep| usize::try_from(keep).ok()).filter(|keep| *keep < total);
-                let scanned = if proofs.is_some() { total } else { repairs.index.range(*range).count() };
-                limiter.charge(scanned + keep.unwrap_or(0), COMPARISON_RATE, self.now.mono);
-                if let Some(proofs) = proofs {
-                    self.accept_archive_proofs(peer, proofs, *lost);
-                }
-                let readable = self.readable_by(peer);
-                let is_upstream = self.policy().is_uplink_candidate(peer);
-                let start = self.room.federation.lineage.audit_start.after;
-                let is_audited = |item: &Item| item.kind == LogKind::Message && item.seq > start;
-                let messages = self.archive_index().iter().rev().filter(|(_, item)| item.kind == LogKind::Message);
-                let newest_surplus = keep.and_then(|keep| messages.map(|(point, _)| *point).nth(keep));
-                let is_kept = |point, item: &Item| item.kind != LogKind::Message || Some(point) > newest_surplus;
-                let is_withdrawn = |point| withdrawn.iter().take(MAX_WITHDRAWALS).any(|range| range.contains(point));
-                let is_wanted = |point, item: &Item| {
-                    let is_subject = self.room.log.subject().is_some_and(|subject| subject.row.seq == item.seq);
-                    let needs_period = item.is_recovered && !is_subject && !readable.is_own(item);
-                    (!audit || is_audited(item)) && is_kept(point, item) && !(needs_period && is_withdrawn(point))
-                };
-                Some(describe_range(self.archive_index(), *range, (*digest, *count), &readable, is_wanted, is_upstream))
-            }
-            Request::Fetch(keys) => {
+            Request::Compare { .. } => self.within_rate(job, Self::compare_for),
+            Request::Fetch(_) => {
                 let current = job.page.take().filter(|page| page.rewrites == self.room.log.rewrites());
-                let mut page = current.unwrap_or_else(|| self.plan_page(peer, keys));
+                let mut page = current.or_else(|| self.within_rate(job, |this, job| this.plan_page(job)))?;
                 while page.wanted.front() == Some(&None) {
                     page.wanted.pop_front();
                     page.handled += 1;
                 }
-                if let Some(&Some(next)) = page.wanted.front() {
-                    let last = page.wanted.iter().flatten().copied().fold(next, Seq::max);
+                if let Some(&Some((next, _))) = page.wanted.front() {
+                    let last = page.wanted.iter().flatten().map(|(seq, _)| *seq).fold(next, Seq::max);
                     self.read_archive(purpose, next, last, page.wanted.len());
                     job.page = Some(page);
                     return None;
                 }
                 if page.entries.iter().any(|entry| !entry.files.is_empty()) {
-                    self.room.files().exchange_for_repair(peer);
+                    self.room.files().exchange_for_repair(&job.peer);
                 }
                 Some(Response::Entries(page.handled, page.entries))
             }
         }
     }
 
-    fn plan_page(&self, peer: &BareJid, keys: &[Key]) -> Page {
-        let readable = self.readable_by(peer);
-        let position = |key: &Key| {
-            let (point, item) = self.archive_index().get(*key)?;
-            readable.permit(point, &item).map(|permit| permit.item().seq)
-        };
-        Page {
-            wanted: keys.iter().take(MAX_KEYS).map(position).collect(),
-            rewrites: self.room.log.rewrites(),
-            ..Page::default()
+    /// Asks the index for the peer of `job`, once that site's earlier questions allow it.
+    fn within_rate<T>(
+        &mut self,
+        job: &mut Job,
+        ask: impl FnOnce(&mut Self, &mut Job) -> Result<T, Unread>,
+    ) -> Option<T> {
+        let site: Box<str> = job.peer.domain().as_str().into();
+        let ready_at = self.repairs().comparisons.entry(site.clone()).or_default().ready_at(COMPARISON_RATE);
+        if ready_at > self.now.mono {
+            self.repairs().wake_at(ready_at);
+            return None;
         }
+        let was_reading = self.room.is_reading_archive();
+        let answer = ask(self, job);
+        let answer = self.or_read(answer);
+        let started_read = if was_reading { None } else { self.archive_index().wanted_rows() };
+        let reads = started_read.map_or(0, |(_, rows)| usize::try_from(rows * VISITS_PER_ROW).unwrap_or_default());
+        let limiter = self.room.peer_features.repairs.comparisons.entry(site).or_default();
+        limiter.charge(job.memo.take_work() + reads, COMPARISON_RATE, self.now.mono);
+        answer
+    }
+
+    fn compare_for(&mut self, job: &mut Job) -> Result<Response, Unread> {
+        let Job { peer, memo, period, request, .. } = job;
+        let Request::Compare { range, digest, count, proofs, audit, keep, lost, withdrawn, .. } = &*request else {
+            return Ok(Response::Equal);
+        };
+        *period = period.or_else(|| self.unconfirmed_period(peer));
+        if let Some((proofs, period)) = proofs.as_ref().zip(*period)
+            && self.unconfirmed_period(peer).is_some()
+        {
+            self.accept_archive_proofs(memo, peer, period, proofs, *lost)?;
+        }
+
+        let index = self.archive_index();
+        let readable = self.readable_by(peer);
+        let is_readable_message = |group: &Group<'_>| group.is_message() & readable.share(group);
+        let kept_from = match *keep {
+            Some(Keep::Newest(max)) => {
+                let mut messages = index.survey(memo, ("messages", 0), &is_readable_message);
+                oldest_kept(&mut messages, usize::try_from(max).unwrap_or(usize::MAX))?
+            }
+            Some(Keep::From(point)) => Some(point),
+            None => None,
+        };
+        let kept = Range(kept_from.unwrap_or_default(), Range::ALL.1);
+        let start = self.room.federation.lineage.audit_start.after;
+        let subject = self.room.log.subject().map_or(Seq(0), |subject| subject.row.seq);
+        let is_wanted = |group: &Group<'_>| {
+            let is_audited = Share::from(!*audit) | group.is_message() & group.is_after(start);
+            let is_kept = !group.is_message() | group.is_in(kept);
+            let is_subject = !group.is_message() & group.is_between(subject, subject);
+            let needs_period = group.is_recovered() & !is_subject & !readable.is_own(group);
+            let is_withdrawn = withdrawn.iter().take(MAX_WITHDRAWALS).map(|range| group.is_in(*range)).max();
+            is_audited & is_kept & !(needs_period & is_withdrawn.unwrap_or(Share::None)) & readable.share(group)
+        };
+        let is_upstream = self.policy().is_uplink_candidate(peer);
+        let mut wanted = index.survey(memo, ("wanted", 0), &is_wanted);
+        describe_range(&mut wanted, *range, Sum(*digest, *count), is_upstream, kept_from)
+    }
+
+    fn plan_page(&self, job: &mut Job) -> Result<Page, Unread> {
+        let mut page = Page { rewrites: self.room.log.rewrites(), ..Page::default() };
+        let Request::Fetch(points) = &job.request else { return Ok(page) };
+        let ranges = ranges_of(points);
+        let Some(range) = ranges.iter().copied().reduce(|all, range| range.union(Some(all))) else { return Ok(page) };
+        let readable = self.readable_by(&job.peer);
+        let is_wanted = |group: &Group<'_>| group.is_in_any(&ranges) & readable.share(group);
+        let mut survey = self.archive_index().survey(&mut job.memo, ("fetched", 0), &is_wanted);
+        // The log can have an entry more than once.
+        let found = survey.find(range, Order::Oldest, 0, 8 * MAX_KEYS)?;
+        let position = |(point, detail): (Point, Detail)| {
+            let first = found.get(found.partition_point(|(other, _)| *other < point));
+            first.filter(|(other, _)| *other == point).map(|(_, item)| (item.seq, detail))
+        };
+        page.wanted = points.iter().take(MAX_KEYS).map(position).collect();
+        Ok(page)
     }
 
     pub(super) fn on_entries_read(&mut self, site: &str, rows: &[LogRow]) {
@@ -217,7 +267,7 @@ impl Repair<'_> {
         };
         let max_bytes = if info.has_slow_link(peer) { SLOW_PAGE_BYTES } else { PAGE_BYTES };
         let first = page.handled;
-        while let Some(&Some(seq)) = page.wanted.front() {
+        while let Some(&Some((seq, detail))) = page.wanted.front() {
             let row = rows.iter().find(|row| row.seq == seq);
             // If the first entry is absent, retention has deleted it. A later one needs another read.
             if row.is_none() && page.handled > first {
@@ -234,6 +284,10 @@ impl Repair<'_> {
                 entry.state = State::Intact;
                 entry.xml = message.content;
             }
+            if detail == Detail::Id {
+                page.entries.push(entry.without_content());
+                continue;
+            }
             page.entries.push(entry);
             page.bytes += row.payload.len();
             if page.bytes >= max_bytes {
@@ -241,6 +295,14 @@ impl Repair<'_> {
             }
         }
     }
+}
+
+/// An ascending range for each of the points that one request can name.
+fn ranges_of(points: &Points<Detail>) -> Vec<Range> {
+    let points = points.iter().take(MAX_KEYS);
+    let mut ranges: Vec<_> = points.map(|((time, key), _)| Range((time, key), (time, key.saturating_add(1)))).collect();
+    ranges.sort_unstable_by_key(|range| range.0);
+    ranges
 }
 
 fn archived(info: &RoomInfo, permit: &Permit<'_, DecodedRow>) -> Option<Archived> {

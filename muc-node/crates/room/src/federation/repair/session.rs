@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::archive::{
-    Archived, Assembly, Comparison, Item, Key, MAX_ENTRIES, MAX_KEYS, Piece, Point, Range, Request, Response, Signal,
-    State,
+    Archived, Assembly, Comparison, Detail, Group, Item, Keep, MAX_KEYS, Memo, Order, Piece, Point, Points, Range,
+    Request, Response, Settled, Share, Signal, State, Sum, Unread,
 };
 use warren_model::archive_order::Run;
 use warren_model::backoff::Backoff;
-use warren_model::{LogKind, LogRow, Now, Seq, UnixMs};
+use warren_model::{LogRow, Now, Seq, UnixMs};
 
 use super::{Pull, Purpose, Repair};
 use crate::state::DecodedRow;
@@ -19,8 +19,11 @@ use crate::state::DecodedRow;
 const MAX_WAITS: u32 = 5;
 /// The longest delay between two attempts, as a multiple of `timers.retry`.
 const MAX_DELAY_FACTOR: u32 = 8;
-/// The limit on the responses and entries of one session.
-const MAX_STEPS: usize = 2 * MAX_ENTRIES;
+/// The limit on the responses of one session, beyond one for each position of the log.
+const MAX_RESPONSES: u64 = 1_000_000;
+/// The limit on the entries of one session with a downstream site that the administrator does not trust.
+const MAX_UNTRUSTED_ENTRIES: usize = 1_000_000;
+const DAY_MS: u64 = 86_400_000;
 const MAX_CAUSE_CHARS: usize = 200;
 const MALFORMED: &str = "its responses do not follow the protocol";
 
@@ -36,15 +39,23 @@ pub(super) struct Session {
 
     ranges: Comparison,
     /// The entries to fetch.
-    keys: VecDeque<Key>,
+    points: VecDeque<(Point, Detail)>,
     /// The local entries that the source has removed.
     pub removals: VecDeque<(Seq, Archived)>,
     wants_admissions: bool,
-    has_sent_proofs: bool,
-    /// Before this point, the session only compares the states of the entries that the room has.
-    fetches_from: Point,
+    has_started: bool,
+    /// For the first request.
+    proofs: Option<Vec<u64>>,
+    /// Before this time, the session only compares the states of the entries that the room has.
+    pub fetches_from: UnixMs,
     withdrawn: Vec<Range>,
-    steps: usize,
+    keep: Option<Keep>,
+    responses: u64,
+    entries: usize,
+    /// For the current response, or for the next request.
+    memo: Memo,
+    /// The room's entries that the latest `Compare` has covered.
+    shared: Sum,
 
     request: Option<(u64, Request)>,
     assembly: Assembly,
@@ -107,17 +118,28 @@ impl Repair<'_> {
             if !self.prepare_index() {
                 return false;
             }
-            if let (Some((_, request)), Some(response)) = (session.request.take(), session.response.take())
-                && let Err(cause) = self.apply_response(source, pull, session, &request, response)
-            {
-                pull.fail(&cause);
-                return true;
+            let Some(listed) = self.prepare_response(source, session) else { return false };
+            if let (Some((_, request)), Some(response)) = (session.request.take(), session.response.take()) {
+                let result = self.apply_response(source, pull, session, &request, response, &listed);
+                self.repairs().lookups.remove(source);
+                session.memo = Memo::default();
+                if let Err(cause) = result {
+                    pull.fail(&cause);
+                    return true;
+                }
             }
             if let Some(&(seq, _)) = session.removals.front() {
                 self.read_archive(Purpose::Remove(source.clone()), seq, seq, 1);
                 return false;
             }
-            let Some(request) = self.next_archive_request(source, pull, session) else {
+            let mut settled = self.settled(source, session).map_or_default(std::mem::take);
+            let next = self.next_archive_request(source, pull, session, &mut settled);
+            if let Some(stored) = self.settled(source, session) {
+                *stored = settled;
+            }
+            let Some(next) = self.or_read(next) else { return false };
+            session.memo = Memo::default();
+            let Some(request) = next else {
                 if !session.is_audit
                     && pull.has_left_nothing_out()
                     && let Some(peering) = self.room.federation.peering_mut(source)
@@ -146,46 +168,103 @@ impl Repair<'_> {
         false
     }
 
-    fn next_archive_request(&self, source: &BareJid, pull: &Pull, session: &mut Session) -> Option<Request> {
-        if !session.keys.is_empty() {
-            return Some(Request::Fetch(session.keys.iter().copied().collect()));
+    /// Only an audit relies on earlier comparisons. A recovery judges each difference afresh.
+    fn settled(&mut self, source: &BareJid, session: &Session) -> Option<&mut Settled> {
+        if session.is_audit { self.repairs().audits.settled(source) } else { None }
+    }
+
+    /// Reads what the log has of the entries that the response names, and returns `None` meanwhile. For a list of keys,
+    /// it returns the local entries with their times.
+    fn prepare_response(&mut self, source: &BareJid, session: &mut Session) -> Option<Vec<(Point, Item)>> {
+        match (&session.request, &session.response) {
+            (_, Some(Response::Keys(keys))) if keys.count() <= MAX_KEYS => {
+                let listed = self.entries_at(&mut session.memo, &keys.iter().map(|((time, _), _)| time).collect());
+                self.or_read(listed)
+            }
+            (Some((number, _)), Some(Response::Entries(_, entries))) if (1..=MAX_KEYS).contains(&entries.len()) => {
+                self.look_up(source, *number, entries).then(Vec::new)
+            }
+            _ => Some(Vec::new()),
+        }
+    }
+
+    /// Chooses the ranges to compare, and what the requests state about this room.
+    fn start_session(&self, source: &BareJid, pull: &Pull, session: &mut Session, audit: bool) -> Result<(), Unread> {
+        // It must not follow the clock while the room reads its log.
+        if audit && session.fetches_from == UnixMs(0) {
+            let audited_since = self.room.peer_features.repairs.audited_since(&self.room.federation, source);
+            session.fetches_from = self.wanted_since(source, pull).max(audited_since);
+        }
+        let Range(first, end) = session.range;
+        let older = Range(first, end.min((session.fetches_from, 0)));
+        let is_message = |group: &Group<'_>| group.is_message();
+        let mut messages = self.archive_index().survey(&mut session.memo, ("messages", 0), &is_message);
+        let oldest = messages.first(older, Order::Oldest)?;
+        session.withdrawn = self.withdrawn_ranges(&mut session.memo)?;
+        session.proofs = Some(self.archive_proofs(&mut session.memo)?);
+
+        session.has_started = true;
+        session.ranges.push(Range(first.max((session.fetches_from, 0)), end));
+        if let Some((point, item)) = oldest {
+            // The source must not learn the key or the time of a message that it may not have.
+            let day = (UnixMs(point.0.0 - point.0.0 % DAY_MS), 0);
+            let start = if self.readable_by(source).may_have(point, &item) { point } else { day.max(first) };
+            session.ranges.push(Range(start, older.1));
+        }
+        // The range of an ordinary audit is recent in any case.
+        if !session.is_audit || session.range == Range::ALL {
+            session.keep = self.room.info.config().retention.max_messages.map(Keep::Newest);
+        }
+        Ok(())
+    }
+
+    fn next_archive_request(
+        &self,
+        source: &BareJid,
+        pull: &Pull,
+        session: &mut Session,
+        settled: &mut Settled,
+    ) -> Result<Option<Request>, Unread> {
+        if !session.points.is_empty() {
+            return Ok(Some(Request::Fetch(session.points.iter().copied().collect())));
         }
         // The room must know who may read the messages before it has any of them.
         if std::mem::take(&mut session.wants_admissions) {
-            return Some(Request::Admissions);
+            return Ok(Some(Request::Admissions));
         }
         // Equal sites also compare their subjects, and what they had before their first audit.
         let audit = session.is_audit && !self.policy().is_equal(source);
         // An audit covers the removals of all entries that the room has.
         let since = if audit { UnixMs(0) } else { self.wanted_since(source, pull) };
-        if !session.has_sent_proofs {
-            if audit {
-                let audited_since = self.room.peer_features.repairs.audited_since(&self.room.federation, source);
-                session.fetches_from = (self.wanted_since(source, pull).max(audited_since), 0);
-            }
-            let Range(first, end) = session.range;
-            session.ranges.push(Range(first.max(session.fetches_from), end));
-            let older = Range(first, end.min(session.fetches_from));
-            if let Some((oldest, _)) = self.archive_index().range(older).find(|(_, it)| it.kind == LogKind::Message) {
-                session.ranges.push(Range(*oldest, older.1));
-            }
-            session.withdrawn = self.withdrawn_ranges();
+        if !session.has_started {
+            self.start_session(source, pull, session, audit)?;
         }
-        let is_compared = |item: &Item| !audit || item.kind == LogKind::Message;
-        let (range, digest, count) = session.ranges.next_range(self.archive_index(), since, is_compared)?;
-        let proofs = (!std::mem::replace(&mut session.has_sent_proofs, true)).then(|| self.archive_proofs());
-        // The range of an ordinary audit is recent in any case.
-        let may_be_old = !session.is_audit || session.range == Range::ALL;
-        let keep = self.room.info.config().retention.max_messages.filter(|_| may_be_old);
-        let lost = proofs.is_some() && self.room.federation.lineage.was_recovered();
-        let withdrawn = session.withdrawn.iter().copied().filter(|period| period.overlaps(range)).collect();
-        Some(Request::Compare { range, digest, count, proofs, no_wait: false, audit, keep, lost, withdrawn })
+        let readable = self.readable_by(source);
+        let is_compared = |group: &Group<'_>| Share::from(!audit) | group.is_message();
+        let is_readable = |group: &Group<'_>| readable.share(group);
+        let Session { ranges, memo, .. } = session;
+        let next = ranges.next_range(self.archive_index(), memo, since, [&is_compared, &is_readable], settled)?;
+        let Some((range, shared)) = next else { return Ok(None) };
+        session.shared = shared;
+        let proofs = session.proofs.take();
+        Ok(Some(Request::Compare {
+            range,
+            digest: settled.expected(range, shared),
+            count: shared.count(),
+            lost: proofs.is_some() && self.room.federation.lineage.was_recovered(),
+            proofs,
+            no_wait: false,
+            audit,
+            keep: session.keep,
+            withdrawn: session.withdrawn.iter().copied().filter(|period| period.overlaps(range)).collect(),
+        }))
     }
 
     /// The trimmer lets a room exceed its retention by the recovered entries, so these need a limit of their own.
     fn is_full_of_recovered(&self) -> bool {
         let retention = self.room.info.config().retention;
-        let runs = self.room.log.order().runs().iter().filter(|run| run.last >= self.archive_index().low);
+        let low = self.room.peer_features.repairs.trimmed.low;
+        let runs = self.room.log.order().runs().iter().filter(|run| run.last >= low);
         retention.max_messages.is_some_and(|max| runs.clone().map(Run::entries).sum::<u64>() >= u64::from(max))
             || retention.max_bytes.is_some_and(|max| runs.map(|run| run.bytes).sum::<u64>() >= max)
     }
@@ -197,9 +276,10 @@ impl Repair<'_> {
         session: &mut Session,
         request: &Request,
         response: Response,
+        listed: &[(Point, Item)],
     ) -> Result<(), String> {
-        session.steps += 1;
-        if session.steps > MAX_STEPS || session.ranges.is_overgrown() {
+        session.responses += 1;
+        if session.responses > MAX_RESPONSES + self.room.log.head().0 || session.ranges.is_overgrown() {
             return Err(MALFORMED.into());
         }
         match (request, response) {
@@ -208,42 +288,33 @@ impl Repair<'_> {
                 return Err(cause.chars().filter(|c| c.is_ascii() && !c.is_control()).take(MAX_CAUSE_CHARS).collect());
             }
             (Request::Compare { .. } | Request::Admissions, Response::Equal) => {}
-            (Request::Compare { range, .. }, Response::Parts(parts, lacks_older)) => {
+            (Request::Compare { range, .. }, Response::Parts(parts, kept_from)) => {
                 if !session.ranges.divide(*range, parts) {
                     return Err(MALFORMED.into());
                 }
-                if lacks_older {
-                    pull.fail("only the newest 500,000 messages of a room can be recovered");
-                }
+                session.keep = session.keep.and(kept_from).map(Keep::From);
             }
-            (Request::Compare { range, .. }, Response::Keys(keys)) if keys.len() <= MAX_KEYS => {
-                // The list has no times, so the entries of a range that has partly expired are judged one by one.
-                let skips_relayed = !self.is_trusted_source(source)
-                    && range.0.0 >= self.wanted_since(source, pull).max(pull.trusted_before(self.now.wall));
-                for (key, state, is_relayed) in keys {
-                    let local = self.archive_index().get(key).map(|(_, item)| item.state);
-                    if local.is_none() && range.0 < session.fetches_from {
-                        continue;
-                    }
-                    let is_refused = local.is_none() && !pull.is_called() && self.has_refused_key(source, key);
-                    if is_relayed && skips_relayed {
-                        if local.is_none() && state == State::Intact {
-                            self.count_missing(pull, session, key);
-                        }
-                    } else if local < Some(state) && !is_refused {
-                        session.keys.push_back(key);
-                    }
-                }
+            (Request::Compare { range, .. }, Response::Keys(keys)) if keys.count() <= MAX_KEYS => {
+                self.choose_entries(source, pull, session, *range, &keys, listed);
             }
-            (Request::Fetch(keys), Response::Entries(handled, entries))
-                if (1..=keys.len()).contains(&handled) && entries.len() <= handled =>
+            (Request::Fetch(points), Response::Entries(handled, entries))
+                if (1..=points.count()).contains(&handled) && entries.len() <= handled =>
             {
-                if self.is_limited_source(source) && self.is_full_of_recovered() {
-                    return Err("it has more messages than the room's retention keeps".into());
+                let answered = session.points.drain(..handled);
+                let unwanted: Vec<_> =
+                    answered.filter(|(_, detail)| *detail == Detail::Id).map(|((_, key), _)| key).collect();
+                session.entries += handled - unwanted.len();
+                if self.is_limited_source(source) && unwanted.len() < handled {
+                    if self.is_full_of_recovered() {
+                        return Err("it has more messages than the room's retention keeps".into());
+                    } else if session.entries > MAX_UNTRUSTED_ENTRIES {
+                        return Err(
+                            "one recovery takes 1,000,000 messages of a room from an untrusted site; run it again"
+                                .into(),
+                        );
+                    }
                 }
-                session.keys.drain(..handled);
-                session.steps += entries.len();
-                self.accept_archive_page(source, pull, session, entries);
+                self.accept_archive_page(source, pull, session, entries, &unwanted);
             }
             (Request::Admissions, Response::Admissions(sites)) => {
                 self.confirm_periods(sites.iter().map(|(site, since)| (&**site, *since)));
@@ -251,6 +322,53 @@ impl Repair<'_> {
             _ => return Err(MALFORMED.into()),
         }
         Ok(())
+    }
+
+    /// Decides which of the source's entries in `range` to fetch. `listed` has the local entries with their times.
+    fn choose_entries(
+        &mut self,
+        source: &BareJid,
+        pull: &Pull,
+        session: &mut Session,
+        range: Range,
+        keys: &Points<(State, bool)>,
+        listed: &[(Point, Item)],
+    ) {
+        let trusted_since = self.wanted_since(source, pull).max(pull.trusted_before(self.now.wall));
+        let skips_relayed = !self.is_trusted_source(source) && range.0.0 >= trusted_since;
+        let mut theirs = Sum::default();
+        let mut is_settled = true;
+        for (point @ (time, key), (state, is_relayed)) in keys.iter() {
+            theirs = theirs.plus(Sum::of(key, state));
+            let copies = listed.iter().filter(|(other, _)| *other == point).map(|(_, item)| item.state);
+            // An entry that the room has logged under another time is otherwise recognised by its id, after its fetch.
+            let local = copies.max().or_else(|| self.archive_index().get_loaded(key).map(|item| item.state));
+            let is_skipped = is_relayed && skips_relayed;
+            let detail = match local {
+                Some(local) => {
+                    self.repairs().settled_keys.insert(key);
+                    is_settled &= local >= state;
+                    (local < state && !is_skipped).then_some(Detail::Whole)
+                }
+                None if time < session.fetches_from => {
+                    is_settled = false;
+                    (state != State::Intact && !is_skipped).then_some(Detail::Whole)
+                }
+                None if is_skipped => {
+                    is_settled = false;
+                    (state == State::Intact && !pull.missing.contains(key)).then_some(Detail::Id)
+                }
+                None if !pull.is_called() && self.has_refused(source, point) => None,
+                None => Some(Detail::Whole),
+            };
+            session.points.extend(detail.map(|detail| (point, detail)));
+        }
+        if is_settled
+            && session.points.is_empty()
+            && let Some(settled) = self.settled(source, session)
+        {
+            settled.insert(range, theirs, session.shared);
+        }
     }
 
     pub(super) fn on_removal_read(&mut self, source: &BareJid, mut rows: Vec<LogRow>) {

@@ -77,8 +77,8 @@ impl Repair<'_> {
         for logged in messages.filter_map(DecodedRow::decode) {
             let Some((point, item)) = summarise(&logged, &self.room.info) else { continue };
             let is_counted = match side {
-                Side::Sent => readable.permit(point, &item).is_some(),
-                Side::Received => !item.is_recovered,
+                Side::Sent => readable.may_have(point, &item),
+                Side::Received => !item.is_recovered(),
             };
             if !is_counted {
                 scan.omits_removal |= side == Side::Sent && retract::target_of_row(&logged).is_some();

@@ -11,7 +11,7 @@ use super::fleet::{Fleet, HUB, SHIP, TUG, account, address, client, service, sit
 
 impl Fleet {
     /// Lets time pass in steps of a minute, after the acknowledgements that are due.
-    fn pass(&mut self, minutes: u64) {
+    pub(super) fn pass(&mut self, minutes: u64) {
         self.sites.wait(10);
         for _ in 0..minutes {
             for room in &mut self.sites.rooms {
@@ -21,11 +21,11 @@ impl Fleet {
         }
     }
 
-    fn status(&self, at: usize, peer: usize) -> ArchiveStatus {
+    pub(super) fn status(&self, at: usize, peer: usize) -> ArchiveStatus {
         self.sites.rooms[at].room.peering_health().find(|it| it.peer.as_str() == address(peer)).unwrap().archive
     }
 
-    fn audit_now(&mut self, at: usize, peer: usize) {
+    pub(super) fn audit_now(&mut self, at: usize, peer: usize) {
         let command = RoomCommand::Audit(service(peer));
         self.sites.act(at, |room| room.command(&command).unwrap().1.followed_by(room.complete_reads()));
         self.sites.wait(10);
@@ -38,7 +38,7 @@ impl Fleet {
         self.sites.rooms[HUB].room.inject_faults(FaultInjection { sync_skips_messages: true, ..Default::default() });
         self.sites.offline.clear();
         self.restart(SHIP);
-        self.sites.rooms[HUB].room.inject_faults(FaultInjection::default());
+        self.sites.rooms[HUB].use_small_archive_blocks();
     }
 
     /// Deletes every second message that the user of the site `author` has written.
@@ -46,7 +46,8 @@ impl Fleet {
         let log = self.sites.rooms[at].log().into_iter();
         let rows = log.filter(|it| it.kind == LogKind::Message && it.jid == Some(client(author).parse().unwrap()));
         let positions: Vec<_> = rows.map(|row| row.seq).step_by(2).collect();
-        self.sites.rooms[at].hide_log_rows(|seq| positions.contains(&seq));
+        let room = &mut self.sites.rooms[at];
+        room.store.delete_log_rows(room.room.id(), |seq| positions.contains(&seq));
     }
 
     fn sorted_archive(&mut self, at: usize) -> Vec<String> {

@@ -87,6 +87,7 @@ impl Fleet {
             let mut site = site_of(at);
             change(at, &mut site);
             fleet.sites.create(fleet.new_room(at), site, crate::harness::NOW);
+            fleet.sites.rooms[at].use_small_archive_blocks();
             fleet.join(at);
         }
         fleet
@@ -150,6 +151,7 @@ impl Fleet {
         let room = NewRoom { instance: RoomInstance(99 << 100), secret: Secret([99; 32]), ..self.new_room(at) };
         let old = &self.sites.rooms[at];
         self.sites.rooms[at] = RoomHarness::create(room, old.room.site().clone(), old.now);
+        self.sites.rooms[at].use_small_archive_blocks();
         self.join(at);
         if at == HUB {
             self.restart(SHIP);
