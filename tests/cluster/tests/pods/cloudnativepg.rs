@@ -46,8 +46,9 @@ fn database_failovers_and_a_restore_lose_no_message() {
 
         remove_site(&chat).await?;
         chat.delete().await?;
-        // Otherwise the sites of later tests would use CloudNativePG.
-        system.shell(&format!("cd '{}' && kubectl delete -f plugin.yaml -f operator.yaml", dir.display())).await?;
+        // Otherwise the sites of later tests would use CloudNativePG. Deleting its namespace can overtake the command.
+        let delete = "kubectl delete --ignore-not-found -f plugin.yaml -f operator.yaml";
+        system.shell(&format!("cd '{}' && {delete}", dir.display())).await?;
         system.uninstall().await?;
         system.delete().await?;
         world::delete_crds(cluster).await
