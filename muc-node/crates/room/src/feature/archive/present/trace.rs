@@ -10,7 +10,9 @@ use super::entries::{Entries, Entry};
 use crate::search::client_id_term;
 use crate::state::RoomView;
 
-const MATCHES_PER_LOOKUP: usize = 64;
+/// The store reads further for more matches. Most corrections follow their message closely, so the first lookup asks for
+/// one match each, and every further one for twice as many.
+const MAX_MATCHES_PER_LOOKUP: usize = 64;
 
 /// A search backwards from the newest correction, and then through the rest of the log, because a message from another
 /// site can arrive after its correction.
@@ -37,7 +39,7 @@ impl Trace {
                 after: Seq(0),
                 before: newest,
                 backwards: true,
-                wanted: MATCHES_PER_LOOKUP,
+                wanted: corrections.len().clamp(1, MAX_MATCHES_PER_LOOKUP),
             },
             rest_after: Some(newest),
         }
@@ -60,6 +62,7 @@ impl Trace {
         if self.corrections.iter().all(is_found) {
             return true;
         }
+        self.lookup.wanted = (2 * self.lookup.wanted).min(MAX_MATCHES_PER_LOOKUP);
         if let Some(resume) = candidates.resume {
             self.lookup.before = resume;
             return false;
