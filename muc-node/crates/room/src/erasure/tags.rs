@@ -16,7 +16,7 @@ use crate::Paged;
 use crate::payload::{Message, Payload};
 use crate::store_tools::imported_occupant_id;
 
-/// A message without any of these names nobody but its author, and need not be decoded.
+/// A payload that contains neither marker refers only to its author, and need not be decoded.
 static MARKERS: LazyLock<[Finder<'_>; 2]> = LazyLock::new(|| ["moderated", "paged"].map(Finder::new));
 
 /// The tags of everyone whom an entry names.
