@@ -188,7 +188,7 @@ pub struct Variants {
     /// The variant for sessions that may see real JIDs.
     pub full: Option<Template>,
     /// For a presence: the sessions of the occupant whom it describes, and the version that they receive. That version
-    /// has status code 110 (self-presence).
+    /// has status code 110 (self-presence). For a typing notification: its recipients that receive no presences.
     pub own: Option<(SmallVec<SessionId, 2>, Template)>,
     /// The sessions that receive the broadcast.
     pub audience: Audience,
@@ -225,7 +225,7 @@ pub enum Audience {
     Moderators,
     /// The sessions that the stanza is about (see [`Variants::own`]).
     Own,
-    /// The sessions with [`Member::receives_presence`], and those that the stanza is about.
+    /// The sessions with [`Member::receives_presence`], and those in [`Variants::own`].
     Presence,
     /// The sessions with [`Member::receives_presence`], except those that the stanza is about.
     Others,

@@ -28,7 +28,7 @@ export class Occupancy {
   join(nick: string, password: string | undefined, historyLength: number, presence: "all" | "on-request") {
     if (!this.context.link.online) return Promise.reject(Failure.offline());
     this.occupants.clear();
-    const options = presence === "all" ? [] : ["presence-on-request", "stay-listed"];
+    const options = presence === "all" ? [] : ["presence-on-request", "typing-on-watch", "stay-listed"];
     const muc = xml(
       "x",
       { xmlns: ns.MUC },

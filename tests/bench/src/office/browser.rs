@@ -188,7 +188,8 @@ impl<'a> Browser<'a> {
         for room in self.rooms.clone() {
             let join = format!(
                 "<presence xmlns='jabber:client' to='{room}/{}' id='{room}'><x xmlns='{}'><history maxstanzas='0'/>\
-                 <presence-on-request xmlns='{WARREN_MEMBERS}'/><stay-listed xmlns='{WARREN_MEMBERS}'/></x></presence>",
+                 <presence-on-request xmlns='{WARREN_MEMBERS}'/><typing-on-watch xmlns='{WARREN_MEMBERS}'/>\
+                 <stay-listed xmlns='{WARREN_MEMBERS}'/></x></presence>",
                 site::display_name(self.person),
                 ns::MUC
             );

@@ -36,6 +36,9 @@ pub(crate) struct MemberList {
     has_changed: bool,
     /// The local sessions that wait for the next change.
     watchers: BTreeSet<Jid>,
+    /// The local sessions that want typing notifications only while they are among the watchers. This is not stored,
+    /// because a room that has lost its watchers must send them to everybody.
+    typing_on_watch: BTreeSet<Jid>,
     scans: Keyed<BareJid>,
 }
 
@@ -44,10 +47,21 @@ impl MemberList {
         let (LogKind::Join | LogKind::Leave, Some(client)) = (row.kind, &row.jid) else { return };
         if row.ingress.is_none() {
             self.watchers.remove(client);
+            self.typing_on_watch.remove(client);
         }
         if self.absent.is_some() {
             self.moved.push(client.to_bare());
         }
+    }
+
+    /// Whether a session with presence on request receives typing notifications at present.
+    pub(super) fn shows_typing(&self, client: &Jid) -> bool {
+        !self.typing_on_watch.contains(client) || self.watchers.contains(client)
+    }
+
+    /// Whether that holds for all of them, without a search.
+    pub(super) fn all_show_typing(&self) -> bool {
+        self.typing_on_watch.is_empty()
     }
 
     /// Records that the room has broadcast a presence.
@@ -113,6 +127,11 @@ pub(super) fn apply_join_options(room: &mut Room, client: &Jid, nick: &str, join
             room.affiliations.update(AffiliationRow::new(user.clone(), Affiliation::None), &mut room.outbox);
             notify::record_last_nick(&mut room.affiliations, &mut room.outbox, &user, nick);
         }
+    }
+    if has_option(join, "typing-on-watch") {
+        room.features.members.typing_on_watch.insert(client.clone());
+    } else {
+        room.features.members.typing_on_watch.remove(client);
     }
     room.occupants.set_presence_on_request(client, wants_presence_on_request(join))
 }

@@ -1,8 +1,9 @@
 //! Transient messages, such as typing notifications. They are delivered at most once and never logged.
 
 use jid::BareJid;
+use smallvec::SmallVec;
 use warren_xmpp::broadcast::{Audience, Variants};
-use warren_xmpp::{ChildRef, Content, Head, MessageType, StanzaWriter, ns};
+use warren_xmpp::{ChildRef, Content, Head, MessageType, StanzaWriter, Template, ns};
 
 use crate::room::Room;
 
@@ -34,10 +35,24 @@ pub(crate) fn broadcast(room: &mut Room, nick: &str, head: &Head, content: &Cont
         .finish();
     let is_activity =
         (content.has_ns(ns::CHAT_STATES) || content.has_ns(ns::CHAT_MARKERS)) && !content.has("body", ns::CLIENT);
-    let is_large = room.occupants.len() > MAX_OCCUPANTS_FOR_TYPING;
-    let audience = if is_activity && is_large { Audience::Others } else { Audience::All };
-    room.broadcast(None, Variants { audience, ..text.into() });
+    let variants = if is_activity { activity_variants(room, text) } else { text.into() };
+    crate::broadcast::on_paths(&room.info, &room.occupants, &mut room.outbox, (None, SmallVec::new()), None, variants);
     room.federation().sender().sequence().federate_transient_message(nick, head, content, from);
+}
+
+/// Addresses a typing notification or a read marker to the sessions that would show it.
+fn activity_variants(room: &Room, text: Template) -> Variants {
+    let members = &room.features.members;
+    if room.occupants.len() > MAX_OCCUPANTS_FOR_TYPING {
+        return Variants { audience: Audience::Others, ..text.into() };
+    }
+    if members.all_show_typing() {
+        return text.into();
+    }
+    let sessions = room.occupants.local().flat_map(|occupant| &occupant.sessions);
+    let shown = sessions.filter(|session| session.presence_on_request && members.shows_typing(&session.jid));
+    let own = Some((shown.map(|session| session.id).collect(), text.clone()));
+    Variants { audience: Audience::Presence, own, ..text.into() }
 }
 
 #[cfg(test)]

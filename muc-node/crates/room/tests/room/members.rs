@@ -173,6 +173,30 @@ fn typing_in_a_large_room_reaches_only_clients_with_presence() {
 }
 
 #[test]
+fn typing_on_watch_reaches_a_session_only_while_it_watches() {
+    let mut harness = room(config(Anonymity::NonAnonymous));
+    let options = format!("<presence-on-request xmlns='{NS}'/><typing-on-watch xmlns='{NS}'/>");
+    let x = format!("<x xmlns='{}'>{options}</x>", ns::MUC);
+    harness.stanza(&format!("<presence from='{}' to='{ROOM}/Bob'>{x}</presence>", client("bob")));
+    // `None` stands for all sessions. Ann has not chosen the option.
+    let recipients = |harness: &mut RoomHarness, content: &str| {
+        let effects = harness.send_message(&client("ann"), content);
+        effects.broadcasts().next().unwrap().variants.own.as_ref().map(|(sessions, _)| sessions.len())
+    };
+    let typing = format!("<composing xmlns='{}'/>", ns::CHAT_STATES);
+    assert_eq!(recipients(&mut harness, &typing), Some(1));
+    assert_eq!(recipients(&mut harness, &format!("{typing}<body>x</body><no-store xmlns='{}'/>", ns::HINTS)), None);
+    list(&mut harness, "bob", "watch='true'");
+    for _ in 0..2 {
+        assert_eq!(recipients(&mut harness, &typing), Some(2), "typing must not end the watch");
+    }
+    visit(&mut harness, "cid", "Cid");
+    assert_eq!(recipients(&mut harness, &typing), Some(1));
+    join(&mut harness, "bob", "Bob");
+    assert_eq!(recipients(&mut harness, &typing), None);
+}
+
+#[test]
 fn all_direct_users_can_count_unread_messages_at_once() {
     let mut harness = room(config(Anonymity::NonAnonymous));
     for n in 0..1000 {
