@@ -31,6 +31,9 @@ pub const NAMES: [&str; 10] = [
 ];
 const RECONNECTING_PEOPLE: u32 = 100;
 const MAX_NODES: usize = 12;
+/// A team's ten members are then on seven nodes, each of which must wake up for the message. Twelve linked ngIRCd servers
+/// cost 3.7 times one.
+const MAX_MESSAGE_COST_GROWTH: f64 = 2.4;
 /// Outlasts the first passes of retention, which read every room that a node has acquired.
 const SETTLE_TIME: Duration = Duration::from_secs(40);
 /// Outlasts the time for which a node stores each read position at once.
@@ -117,7 +120,7 @@ async fn messages() -> Result<Vec<Bound>> {
     Ok(vec![Bound {
         label: "CPU time per message with the database's, 12 nodes : 1",
         ratio: cpu_times[3].div_duration_f64(cpu_times[0]),
-        limit: Limit::UpperTarget(1.7),
+        limit: Limit::AtMost(MAX_MESSAGE_COST_GROWTH),
         figures: format!("{cpu_times:.2?} on 1, 3, 6 and 12 nodes"),
     }])
 }

@@ -184,7 +184,7 @@ impl Dialer<'_> {
         // The connection already exists, so this URI is never resolved. HTTP/2 merely requires an authority.
         let channel = Endpoint::from_static("http://node.invalid")
             .http2_keep_alive_interval(self.keepalive)
-            .keep_alive_timeout(self.keepalive * 2)
+            .keep_alive_timeout(self.keepalive / 2)
             .keep_alive_while_idle(true)
             .max_frame_size(HTTP2_FRAME_BYTES)
             .initial_stream_window_size(HTTP2_WINDOW_BYTES)

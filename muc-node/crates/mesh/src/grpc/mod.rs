@@ -36,6 +36,9 @@ pub const MAX_FRAME_BYTES: usize = 32 << 20;
 /// then resends the affected stanzas in the next session. Back-pressure would be worse, because it would also delay the
 /// traffic to all other nodes.
 pub const MAX_QUEUED_BYTES: usize = 64 << 20;
+/// The idle time after which a node pings another, for each pair of nodes. With the timeout, a silent session ends after
+/// 6 s. That is the default lease, before whose end a node does not act on its isolation.
+pub const KEEPALIVE: Duration = Duration::from_secs(4);
 /// This node stops reading from another node's connection while this many bytes from it are waiting in [`Events`].
 const MAX_UNREAD_BYTES: usize = 4 << 20;
 /// The HTTP/2 flow control window. It covers the bandwidth-delay product between availability zones.

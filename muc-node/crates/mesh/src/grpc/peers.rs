@@ -18,7 +18,7 @@ use warren_tls::{ClientSide, ServerSide};
 
 use super::hello::Identity;
 use super::hub::{Events, Hub};
-use super::{MAX_QUEUED_BYTES, Outbox, client, server};
+use super::{KEEPALIVE, MAX_QUEUED_BYTES, Outbox, client, server};
 
 /// The time allowed for flushing queued frames at shutdown.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
@@ -39,7 +39,7 @@ pub struct PeerOptions {
     pub server: ServerSide,
     /// The TLS configuration for outbound sessions.
     pub client: ClientSide,
-    /// The idle time after which a peer is pinged. The session ends if the response takes more than twice as long.
+    /// The idle time after which a peer is pinged. The session ends if the response takes more than half as long.
     pub keepalive: Duration,
     /// The maximum size of one peer's send queue, in bytes. Exceeding it ends the session.
     pub max_queued: usize,
@@ -48,7 +48,7 @@ pub struct PeerOptions {
 }
 
 impl PeerOptions {
-    /// Creates options with a keepalive of 1 s and a queue limit of [`MAX_QUEUED_BYTES`].
+    /// Creates options with a keepalive of [`KEEPALIVE`] and a queue limit of [`MAX_QUEUED_BYTES`].
     pub fn new(
         me: Incarnation,
         (node, site): (&str, &str),
@@ -62,7 +62,7 @@ impl PeerOptions {
             listener,
             server,
             client,
-            keepalive: Duration::from_secs(1),
+            keepalive: KEEPALIVE,
             max_queued: MAX_QUEUED_BYTES,
             routes: Routes::default(),
         }

@@ -38,7 +38,7 @@ pub(super) async fn serve(
         .max_encoding_message_size(MAX_FRAME_BYTES);
     tonic::transport::Server::builder()
         .http2_keepalive_interval(Some(keepalive))
-        .http2_keepalive_timeout(Some(keepalive * 2))
+        .http2_keepalive_timeout(Some(keepalive / 2))
         .max_frame_size(HTTP2_FRAME_BYTES)
         .initial_stream_window_size(HTTP2_WINDOW_BYTES)
         .initial_connection_window_size(HTTP2_WINDOW_BYTES)

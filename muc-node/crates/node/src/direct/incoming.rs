@@ -10,11 +10,11 @@ use super::outgoing::ABANDON_AFTER;
 use crate::cluster::ClusterState;
 use crate::{Frame, Request};
 
-/// Frames are acknowledged after this many bytes, when the sender waits for it, and otherwise once a second.
+/// Frames are acknowledged after this many bytes, when the sender waits for it, and otherwise within two seconds.
 const ACK_AFTER_BYTES: usize = 256 << 10;
 /// If a mesh session was down for this long, the other node may have abandoned frames. The margin covers the time that
-/// this node took to notice the loss of the session.
-const MAX_SAFE_OUTAGE: Duration = ABANDON_AFTER.saturating_sub(Duration::from_secs(5));
+/// this node took to notice the loss of the session, which is at most 6 s with the mesh's keepalive.
+const MAX_SAFE_OUTAGE: Duration = ABANDON_AFTER.saturating_sub(Duration::from_secs(8));
 
 /// How a frame relates to the earlier frames from its sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,6 +29,8 @@ pub(super) enum Arrival {
 struct Source {
     received: u64,
     unacknowledged_bytes: usize,
+    /// The unacknowledged frames have outlasted a tick.
+    has_waited: bool,
     ack_due: bool,
     claims: Vec<u64>,
     disconnected_at: Option<Duration>,
@@ -91,9 +93,12 @@ impl Incoming {
         former.filter(|(_, source)| source.disconnected_at.is_some_and(|at| now >= at + MAX_SAFE_OUTAGE)).count() > 0
     }
 
-    /// Schedules the acknowledgements that have been delayed.
+    /// Schedules the acknowledgements that have been delayed. A busy sender asks for one each second, which then suffices.
     pub(super) fn tick(&mut self) {
-        self.0.values_mut().for_each(|source| source.ack_due |= source.unacknowledged_bytes > 0);
+        for source in self.0.values_mut() {
+            source.ack_due |= source.has_waited;
+            source.has_waited = source.unacknowledged_bytes > 0;
+        }
     }
 
     pub(super) fn has_due_acks(&self) -> bool {
@@ -102,7 +107,7 @@ impl Incoming {
 
     pub(super) fn flush_acks(&mut self, cluster: &ClusterState, requests: &mut Vec<Request>) {
         for (node, source) in self.0.iter_mut().filter(|(_, source)| source.ack_due) {
-            (source.ack_due, source.unacknowledged_bytes) = (false, 0);
+            (source.ack_due, source.has_waited, source.unacknowledged_bytes) = (false, false, 0);
             let ack = GatewayFrame::Ack { number: source.received, claims: std::mem::take(&mut source.claims) };
             cluster.send(*node, Frame::Gateway(ack), requests);
         }

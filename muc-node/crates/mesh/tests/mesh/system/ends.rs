@@ -72,17 +72,17 @@ async fn never_connected_peer_is_reported_as_refused_once() {
 
 #[tokio::test]
 async fn a_silent_peer_is_noticed_on_both_sides() {
-    let keepalive = Duration::from_millis(300);
+    let keepalive = Duration::from_millis(1200);
     let (mut a, mut b, proxy) = through_a_proxy(keepalive).await;
     // Keepalives keep an idle session open.
-    a.expect_no_event(keepalive * 5).await;
+    a.expect_no_event(keepalive * 2).await;
     let since = Instant::now();
     proxy.set(Mode::Stall);
     a.peers.send(HIGH, Outbox::from_iter([frame(1, 10)]));
     assert_eq!(a.next().await, Event::Disconnected(HIGH));
     assert_eq!(b.next().await, Event::Disconnected(LOW));
     let took = since.elapsed();
-    assert!(took > keepalive && took < keepalive * 8, "{took:?}");
+    assert!(took > keepalive / 4 && took < keepalive * 3, "{took:?}");
     proxy.heal();
     a.expect_connected(HIGH).await;
     b.expect_connected(LOW).await;
