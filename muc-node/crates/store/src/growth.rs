@@ -27,6 +27,8 @@ pub(crate) struct Growth {
     pub keys: bool,
     /// Whether the room was created or has changed its configuration, and with it perhaps its retention.
     pub is_reconfigured: bool,
+    /// Whether entries were replaced, for example by a retraction. Their former size is unknown.
+    pub has_rewrites: bool,
 }
 
 /// Accumulates the [`Growth`] of each room's log until the retention trimmer collects it.
@@ -56,6 +58,10 @@ impl GrowthTracker {
                     }
                     Row::Room(_) => {
                         rooms.entry(*room).or_default().is_reconfigured = true;
+                        continue;
+                    }
+                    Row::UpsertLog(_) => {
+                        rooms.entry(*room).or_default().has_rewrites = true;
                         continue;
                     }
                     Row::RoomGone => {

@@ -80,6 +80,8 @@ pub(super) struct LogStats {
     keys: bool,
     /// Whether the log may have entries after position `counted`, which must be read from the store and counted.
     unread: bool,
+    /// Whether entries have been replaced since they were counted.
+    has_rewrites: bool,
     misdated: Misdated,
     visits: Visits,
     /// See [`warren_model::query::Trimmed::newest`]. It is read before the first deletion.
@@ -113,6 +115,7 @@ impl Default for LogStats {
             bytes: 0,
             keys: true,
             unread: true,
+            has_rewrites: false,
             misdated: Misdated::default(),
             visits: Visits::default(),
             newest_deleted: None,
@@ -141,6 +144,7 @@ impl LogStats {
     pub fn add_growth(&mut self, growth: Growth, owned_since: Epoch) {
         let Growth { rows, epoch, messages, bytes, keys, first_visit, .. } = growth;
         self.keys |= keys;
+        self.has_rewrites |= growth.has_rewrites;
         match rows {
             Some((first, last)) if first == self.counted.next() && epoch == owned_since => {
                 self.counted = last;
@@ -172,6 +176,10 @@ impl LogStats {
         now: UnixMs,
     ) -> Result<TrimStep, StoreError> {
         let room = summary.id;
+        // A new count would include the entries whose deletion is still under way.
+        if self.has_rewrites && self.exceeds(retention) && reader.trimmed(room)?.low.max(Seq(1)) > self.trimmed {
+            *self = Self::default();
+        }
         if self.unread && self.counted == Seq(0) {
             self.start_from_summary(reader, room)?;
         }

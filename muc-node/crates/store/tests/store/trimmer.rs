@@ -564,3 +564,22 @@ fn new_owner_reads_only_what_the_summary_lacks_and_deletes_the_same_entries() {
     }
     store.writer.stop().unwrap();
 }
+
+#[test]
+fn retracted_message_no_longer_counts_with_its_former_size() {
+    const LARGE: usize = 10_000;
+    let mut store = Store::new(Memory::new(), 1);
+    let large = |seq| Row::Log(LogRow { payload: vec![0; LARGE], ..message(seq) });
+    write(&store, (1..=4).map(large));
+    store.confirm_delivery();
+    let trimmer = store.trim(Retention { max_bytes: Some(3 * LARGE as u64 + 2000), ..UNLIMITED });
+    store.wait_for_remaining(&[2, 3, 4]);
+    write(&store, [Row::UpsertLog(message(3)), large(5)]);
+    store.confirm_delivery();
+    std::thread::sleep(Duration::from_millis(500));
+    assert_eq!(store.remaining(1), [2, 3, 4, 5]);
+    write(&store, [large(6)]);
+    store.confirm_delivery();
+    store.wait_for_remaining(&[3, 4, 5, 6]);
+    trimmer.stop();
+}
