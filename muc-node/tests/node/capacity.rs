@@ -31,7 +31,7 @@ async fn visits_displace_no_message_and_expire() -> Result<()> {
     let db = Connection::open(site.path("rooms.db"))?;
     db.execute(
         "WITH RECURSIVE copies (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM copies WHERE n < ?1) \
-         INSERT INTO log SELECT room, seq + n, epoch, lane, 0, kind, at, eff, jid, nick, ingress, id, payload, NULL \
+         INSERT INTO log SELECT room, seq + n, epoch, lane, 0, kind, at, eff, jid, nick, ingress, id, payload \
          FROM copies, log WHERE kind = 4",
         [VISITS],
     )?;

@@ -60,7 +60,7 @@ async fn check_around_a_migration(
 async fn stored_messages_have_their_state_before_and_after_the_migration() -> Result<()> {
     let node = config().start().await?;
     let db = Connection::open(node.store())?;
-    let earlier = "DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; \
+    let earlier = "DELETE FROM log_amendment; \
                    UPDATE search_block SET postings = x''; UPDATE meta SET schema = 43";
     let count = |sql: &str| db.query_row(sql, [], |row| row.get(0)).unwrap();
     check_around_a_migration(node, count, || db.execute_batch(earlier).unwrap()).await
@@ -75,7 +75,7 @@ mod system {
         let node = config().shared_store(&url, "node", "20s").start().await?;
         let name = url.split('?').next().unwrap().rsplit('/').next().unwrap();
         let sql = |sql: &str| Server::shared().sql(name, sql).unwrap();
-        let earlier = "ALTER TABLE log DROP COLUMN amends; \
+        let earlier = "DELETE FROM log_amendment; \
                        UPDATE search_block SET postings = ''; UPDATE meta SET schema = 48";
         check_around_a_migration(node, |query| sql(query).trim().parse().unwrap(), || drop(sql(earlier))).await
     }

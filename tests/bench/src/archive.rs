@@ -25,6 +25,7 @@ const MAX_GROWTH: f64 = 3.0;
 const MAX_FREQUENT_SEARCH_GROWTH: f64 = 12.0;
 /// The limit for work that has to read everything.
 const MAX_LINEAR_GROWTH: f64 = 15.0;
+const MAX_UPGRADE_SECONDS: f64 = 60.0;
 
 /// The cost of one operation on one site.
 struct Cost {
@@ -75,19 +76,25 @@ fn messages() -> Result<u64> {
 }
 
 async fn compare(database: Database, messages: u64) -> Result<Vec<Bound>> {
-    let small = measure(database, messages / 10).await?;
-    let large = measure(database, messages).await?;
+    let small = measure(&mut Site::start(database, messages / 10).await?).await?;
+    let mut site = Site::start(database, messages).await?;
+    let large = measure(&mut site).await?;
+    let upgrade = Bound {
+        label: format!("seconds of an upgrade from 0.5.0, {database}").leak(),
+        ratio: site.upgrade().await?.as_secs_f64(),
+        limit: Limit::AtMost(MAX_UPGRADE_SECONDS),
+        figures: format!("{messages} messages, after an interrupted attempt"),
+    };
     let bound = |(small, large): (Cost, Cost)| Bound {
         label: format!("{}, {database}, 10 : 1", large.name).leak(),
         ratio: large.amount.value() / small.amount.value(),
         limit: Limit::AtMost(large.max_growth),
         figures: format!("{} : {}", large.amount, small.amount),
     };
-    Ok(small.into_iter().zip(large).map(bound).collect())
+    Ok(small.into_iter().zip(large).map(bound).chain([upgrade]).collect())
 }
 
-async fn measure(database: Database, messages: u64) -> Result<Vec<Cost>> {
-    let mut site = Site::start(database, messages).await?;
+async fn measure(site: &mut Site) -> Result<Vec<Cost>> {
     let mut costs = Vec::new();
     let mut add = |name, max_growth, amount| costs.push(Cost { name, amount, max_growth });
     add("restart", MAX_RESTART_GROWTH, site.restart().await?);
@@ -110,7 +117,7 @@ async fn measure(database: Database, messages: u64) -> Result<Vec<Cost>> {
     for (name, max_growth, request) in site.archive.requests() {
         add(name, max_growth, site.request(&room, &request).await.context(name)?);
     }
-    if database == Database::Sqlite {
+    if site.database() == Database::Sqlite {
         add("backup", MAX_LINEAR_GROWTH, site.backup().await?);
     }
 

@@ -1,7 +1,7 @@
-//! The column `log.amends`, by which [`crate::Query::Related`] finds the amendments of a message.
+//! The table `log_amendment`, by which [`crate::Query::Related`] finds the amendments of a message.
 //!
-//! The store derives it from each payload that it writes. It is therefore exact after every commit, whoever writes the
-//! row, and it ends with the row's content.
+//! The store derives it from each payload that it writes, and triggers delete a row with its entry's content. It is
+//! therefore exact after every commit. A column of the log would be simpler, but filling it rewrites the whole log.
 
 use std::sync::LazyLock;
 
@@ -9,17 +9,15 @@ use memchr::memmem::Finder;
 use serde::Deserialize;
 use serde_bytes::ByteBuf;
 use warren_model::amendment::{Key, MAX_AMENDMENT_ROWS, Related};
-use warren_model::{LogKind, LogRow, RoomId, Seq};
+use warren_model::{LogKind, LogRow, RoomId};
 use warren_xmpp::Content;
 use warren_xmpp::amendment::Amendment;
 
 use crate::search::Dialect;
 use crate::sql::read::{decode_all, find, plain};
 use crate::sql::tables::{Table, names};
-use crate::sql::{Columns, Corrupt, Database, Statement, Value};
+use crate::sql::{Columns, Corrupt, Database, Statement, Value, int};
 use crate::{ArchiveRef, MAX_LOG_PAGE_BYTES};
-
-const BACKFILL_PAGE_ROWS: usize = 256;
 
 /// A payload without any of these is no amendment, and need not be decoded. Both migration steps repeat them.
 static MARKERS: LazyLock<[Finder<'_>; 3]> = LazyLock::new(|| ["<replace", "<reactions", "retract"].map(Finder::new));
@@ -48,9 +46,18 @@ pub fn key_of(row: &LogRow) -> Option<Key> {
     }
 }
 
-/// The value of the column.
-pub fn column(row: &LogRow) -> Value<'static> {
-    key_of(row).map_or(Value::Null, |key| key.0.into())
+/// Indexes those of the entries that are amendments or tombstones. It must follow the statement that writes them.
+pub fn insert<'a>(
+    dialect: &Dialect,
+    entries: impl IntoIterator<Item = (RoomId, &'a LogRow)>,
+) -> Option<Statement<'static>> {
+    let values =
+        |(room, row): (RoomId, &LogRow)| Some([room.0, row.seq.0, key_of(row)?.0, row.payload.len() as u64].map(int));
+    let rows: Vec<_> = entries.into_iter().filter_map(values).collect();
+    (!rows.is_empty()).then(|| {
+        let sql = format!("INSERT INTO log_amendment (room, seq, amends, bytes) {}", dialect.select_numbers(4, 1));
+        Statement::new(sql, [Value::Text(format!("{rows:?}").into())])
+    })
 }
 
 /// Builds the result from the amendments, which are ordered and limited, and the referenced messages.
@@ -78,10 +85,10 @@ fn with_keys(dialect: &Dialect, room: RoomId, keys: &[Key]) -> Statement<'static
     let (open, close) = dialect.is_in;
     // `seq + 0` keeps the planner from scanning the room by its primary key.
     let sql = format!(
-        "SELECT amends, {columns} FROM log WHERE room = ?1 AND seq {open}SELECT seq FROM ( \
+        "SELECT (SELECT amends FROM log_amendment WHERE log_amendment.room = log.room AND log_amendment.seq = log.seq) \
+         AS amends, {columns} FROM log WHERE room = ?1 AND seq {open}SELECT seq FROM ( \
          SELECT seq, sum(bytes) OVER (ORDER BY amends DESC, seq DESC) - bytes AS before FROM ( \
-         SELECT amends, seq, length(payload) AS bytes FROM log \
-         WHERE room = ?1 AND amends IS NOT NULL AND amends {open}{list}{close} \
+         SELECT amends, seq, bytes FROM log_amendment WHERE room = ?1 AND amends {open}{list}{close} \
          AND seq + 0 >= (SELECT low FROM room WHERE id = ?1) \
          ORDER BY amends DESC, seq DESC LIMIT {MAX_AMENDMENT_ROWS}) AS sized) AS summed \
          WHERE before < {MAX_LOG_PAGE_BYTES}{close} ORDER BY amends DESC, seq DESC",
@@ -92,49 +99,36 @@ fn with_keys(dialect: &Dialect, room: RoomId, keys: &[Key]) -> Statement<'static
     Statement::new(sql, [room.0.into(), Value::Text(format!("{keys:?}").into())])
 }
 
-/// The part of a migration that fills the column in the existing rows. Repeating it is harmless.
-#[derive(Debug)]
+/// The part of a migration that indexes the existing entries. It reads them in the order in which they are stored, because
+/// the rooms' entries are interleaved.
 pub struct Backfill {
-    /// The SQL condition that `payload` has one of the [`MARKERS`].
-    has_marker: &'static str,
-    /// The statement that follows the last page.
-    finish: Option<&'static str>,
-    /// The last row that was read. `None` after the last page.
-    after: Option<(RoomId, Seq)>,
+    pub dialect: &'static Dialect,
+    /// Selects the next messages that have one of the [`MARKERS`], after the one with this cursor. A row consists of its
+    /// cursor, its room and the [`LogRow::COLUMNS`].
+    pub page: fn(i64) -> Statement<'static>,
+    /// The statements that follow the last page.
+    pub finish: &'static [&'static str],
+    /// `None` after the last page.
+    pub cursor: Option<i64>,
 }
 
 impl Backfill {
-    pub fn start(has_marker: &'static str, finish: Option<&'static str>) -> Self {
-        Self { has_marker, finish, after: Some((RoomId(0), Seq(0))) }
-    }
-
     pub fn queries(&self) -> Option<Vec<Statement<'static>>> {
-        let (room, seq) = self.after?;
-        let sql = format!(
-            "SELECT room, seq AS last_read, {} FROM log WHERE (room, seq) > (?1, ?2) AND kind = 1 AND ({}) \
-             ORDER BY room, seq LIMIT {BACKFILL_PAGE_ROWS}",
-            names(LogRow::COLUMNS),
-            self.has_marker,
-        );
-        Some(vec![Statement::new(sql, [room.0.into(), seq.0.into()])])
+        Some(vec![(self.page)(self.cursor?)])
     }
 
     pub fn convert(&mut self, results: Vec<Vec<Columns>>) -> Result<Vec<Statement<'static>>, Corrupt> {
-        self.after = None;
-        let mut writes = Vec::new();
+        self.cursor = None;
+        let mut entries = Vec::new();
         for mut columns in results.into_iter().flatten() {
-            let room: RoomId = columns.get()?;
-            let seq: Seq = columns.get()?;
-            self.after = Some((room, seq));
+            self.cursor = Some(columns.get()?);
+            let room = columns.get()?;
             // A damaged row must not keep the store from opening.
-            if let Some(key) = LogRow::read(&mut columns).ok().as_ref().and_then(key_of) {
-                let sql = "UPDATE log SET amends = ?3 WHERE room = ?1 AND seq = ?2";
-                writes.push(Statement::new(sql, [room.0.into(), seq.0.into(), key.0.into()]));
-            }
+            entries.extend(LogRow::read(&mut columns).ok().map(|row| (room, row)));
         }
-        if self.after.is_none() {
-            writes.extend(self.finish.map(plain));
+        if self.cursor.is_none() {
+            return Ok(self.finish.iter().copied().map(plain).collect());
         }
-        Ok(writes)
+        Ok(Vec::from_iter(insert(self.dialect, entries.iter().map(|(room, row)| (*room, row)))))
     }
 }

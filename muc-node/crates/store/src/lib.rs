@@ -49,6 +49,7 @@ use warren_model::{
 
 pub mod accounts;
 mod amendments;
+mod background;
 mod bulk_space;
 mod cluster;
 pub mod code;

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use memchr::memmem;
+use rusqlite::{Connection, OptionalExtension};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::task::spawn_blocking;
@@ -108,6 +109,10 @@ impl Site {
         }
     }
 
+    pub fn database(&self) -> Database {
+        if self.server.is_some() { Database::Postgres } else { Database::Sqlite }
+    }
+
     fn meter(&self) -> Meter<'_> {
         Meter { node: self.is_running.then(|| self.node.pid()), database: self.server.as_ref() }
     }
@@ -146,6 +151,47 @@ impl Site {
             sleep(STARTUP_WORK).await;
         }
         Ok(Amount::KibRead(u32::try_from(bytes >> 10)?))
+    }
+
+    /// Sets the stopped site's store back to the schema of 0.5.0, kills a node while it migrates that, and returns the time
+    /// that the next node needs until it is ready. The present search index stands in for the one that it deletes.
+    pub async fn upgrade(&mut self) -> Result<Duration> {
+        let schema = if self.server.is_some() { 38 } else { 33 };
+        self.sql("DROP INDEX tombstone_bookmarks")?;
+        for column in ["is_private", "other_owners", "has_bookmarks"] {
+            self.sql(&format!("ALTER TABLE tombstone DROP COLUMN {column}"))?;
+        }
+        self.sql("DROP TABLE log_amendment")?;
+        self.sql(&format!("UPDATE meta SET schema = {schema}"))?;
+
+        let deadline = Instant::now() + MAX_BACKGROUND_WORK;
+        self.node.spawn_again()?;
+        while !self.node.log().contains("index corrections") {
+            ensure!(self.node.child().is_alive() && Instant::now() < deadline, "{}", self.node.report());
+            sleep(Duration::from_millis(5)).await;
+        }
+        self.node.kill9().await?;
+        ensure!(self.sql("SELECT schema FROM meta")? == Some(schema), "the migration was not interrupted");
+
+        let started = Instant::now();
+        self.node.spawn_again()?;
+        while !self.node.is_ready().await {
+            ensure!(self.node.child().is_alive() && Instant::now() < deadline, "{}", self.node.report());
+            sleep(Duration::from_millis(100)).await;
+        }
+        let time = started.elapsed();
+        self.is_running = true;
+        self.node.log().lines().filter(|line| line.contains(" the store")).for_each(|line| eprintln!("{line}"));
+        ensure!(self.sql("SELECT count(*) FROM log_amendment")? > Some(0), "the amendments are not indexed");
+        Ok(time)
+    }
+
+    /// Returns the number that the statement yields, if any.
+    fn sql(&self, sql: &str) -> Result<Option<u32>> {
+        match &self.server {
+            Some(server) => Ok(server.sql("d0", sql)?.trim().parse().ok()),
+            None => Ok(Connection::open(self.node.store())?.query_row(sql, [], |row| row.get(0)).optional()?),
+        }
     }
 
     /// The size of the pages that the server has visited in the logs, their summaries and their indexes. A server process

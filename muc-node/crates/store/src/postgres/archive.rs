@@ -77,6 +77,3 @@ pub const FILL_GAPS: &str = "INSERT INTO log (room, seq, epoch, lane, batch, kin
 /// The summariser's transaction need not be durable.
 pub const TRY_LOCK: &str = "SELECT pg_try_advisory_xact_lock(1467118191, (?1::int8 % 64)::int4), \
     set_config('synchronous_commit', 'off', true)";
-
-pub const TAG_LIST: &str = "SELECT (value ->> 0)::int8 AS tag, (value ->> 1)::int8 AS first_seq, \
-    (value ->> 2)::int8 AS last_seq FROM json_array_elements(?3::text::json)";

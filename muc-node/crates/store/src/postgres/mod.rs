@@ -25,6 +25,7 @@
 //! Connections rely on session settings and prepared statements, so transaction pooling is not supported.
 
 mod accounts;
+mod amendments;
 pub(crate) mod archive;
 mod cluster;
 mod columns;

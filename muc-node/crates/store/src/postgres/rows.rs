@@ -59,13 +59,13 @@ static FMUC_KEY: Sql = Sql::new(|| insert::<FmucKeyRow>(&[ROOM, KEY]) + "ON CONF
 /// that number from the writing node's row in the `lane` table, where this transaction has already incremented it. The
 /// last parameter is that row's id.
 static LOG: Sql = Sql::new(|| {
-    let columns = [&[ROOM, ("amends", "int8")], LogRow::COLUMNS].concat();
+    let columns = [&[ROOM], LogRow::COLUMNS].concat();
     let (names, rows, lane) = (names(&columns), unnest(&columns), columns.len() + 1);
     format!(
         "INSERT INTO log ({names}, lane, batch) SELECT w.*, lane.id, lane.batch FROM {rows} AS w, lane WHERE lane.id = ${lane} "
     )
 });
-static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq") + ", amends = excluded.amends");
+static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq"));
 
 /// Builds a bulk `INSERT`. `leading` lists the extra columns that precede the rows' fields.
 fn insert<T: Table>(leading: &[Column]) -> String {
@@ -132,9 +132,9 @@ pub fn push_calls<'a>(lane: Lane, segment: &'a Segment<'a>, out: &mut Vec<Call<'
     push_by_address(&segment.affiliations, DELETE_AFFILIATIONS, &AFFILIATION, out);
     push_by_address(&segment.peerings, DELETE_PEERINGS, &PEERING, out);
     push_by_address(&segment.records, DELETE_RECORDS, &RECORD, out);
-    out.extend(log(&LOG, lane, segment.log.iter().copied()));
+    push_log(&LOG, lane, segment.log.iter().copied(), out);
     out.extend(fill_gaps(lane, segment));
-    out.extend(log(&PAST, lane, segment.past.iter().map(|((room, _), entry)| (*room, *entry))));
+    push_log(&PAST, lane, segment.past.iter().map(|((room, _), entry)| (*room, *entry)), out);
     for (room, id, change) in &segment.files {
         out.extend(files::change(*room, id, change).into_iter().map(Call::from));
     }
@@ -194,9 +194,16 @@ fn fill_gaps<'a>(lane: Lane, segment: &'a Segment<'a>) -> Option<Call<'a>> {
     Some(call)
 }
 
-fn log<'a>(sql: &'static str, lane: Lane, entries: impl Iterator<Item = (RoomId, &'a LogRow)>) -> Option<Call<'a>> {
-    let mut call =
-        bind_arrays(sql, entries.map(|(room, entry)| row([room.0.into(), amendments::column(entry)], entry)))?;
+fn push_log<'a>(
+    sql: &'static str,
+    lane: Lane,
+    entries: impl Iterator<Item = (RoomId, &'a LogRow)> + Clone,
+    out: &mut Vec<Call<'a>>,
+) {
+    let Some(mut call) = bind_arrays(sql, entries.clone().map(|(room, entry)| row([room.0.into()], entry))) else {
+        return;
+    };
     call.params.push(Box::new(int(lane.0)));
-    Some(call)
+    out.push(call);
+    out.extend(amendments::insert(super::search::DIALECT, entries).map(Call::from));
 }

@@ -16,8 +16,7 @@ use super::read::run_all;
 use super::session::{Call, PgError, Wire};
 use super::write::{begin, end};
 use crate::StoreError;
-use crate::amendments::Backfill;
-use crate::migration::{self, Conversion, Progress, Step, expire_hidden_texts, legacy_rooms};
+use crate::migration::{self, Progress, Step, expire_hidden_texts, legacy_rooms};
 use crate::sql::Columns;
 
 /// The version of the mapping from rooms to shards (`Shard::of`).
@@ -87,10 +86,7 @@ const STEPS: &[Step] = &[
     Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
     super::search::REBUILD,
-    Step {
-        conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER, Some(ENABLE_TRIGGERS)))),
-        ..Step::new("index corrections, reactions and removals", AMENDMENTS)
-    },
+    super::amendments::STEP,
     super::archive::STEP,
     crate::digests::POSTGRES_STEP,
 ];
@@ -293,15 +289,6 @@ const ROUTED_SOURCE_INDEX: &str = "CREATE INDEX routed_source ON routed (source,
 
 // Finds an archived message by the id that another site gave it. Ids are at most 256 bytes long.
 const FOREIGN_IDS: &str = "CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL";
-// Filling the column must not end the files of corrections, and a trigger with a transition table cannot ignore a column.
-const AMENDMENTS: &str = "
-ALTER TABLE log DISABLE TRIGGER USER;
-ALTER TABLE log ADD COLUMN IF NOT EXISTS amends int8;
-CREATE INDEX IF NOT EXISTS log_amends ON log (room, amends, seq) WHERE amends IS NOT NULL;
-";
-const ENABLE_TRIGGERS: &str = "ALTER TABLE log ENABLE TRIGGER USER";
-const HAS_AMENDMENT_MARKER: &str = "position('<replace'::bytea IN payload) > 0 \
-    OR position('<reactions'::bytea IN payload) > 0 OR position('retract'::bytea IN payload) > 0";
 const RESERVED_NICK: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS nick text";
 const LAST_NICK: &str = "ALTER TABLE affiliation ADD COLUMN IF NOT EXISTS last_nick text";
 // Marks affiliations written by an earlier release (see `AffiliationRow::legacy_jid`). The default of `true` also marks
@@ -581,6 +568,8 @@ async fn apply_steps(
         }
     }
     let mut progress = Progress::new(name, meta.schema);
+    // Unlike a node's queries, the steps read whole tables.
+    wire.script("SET LOCAL enable_seqscan = on").await?;
     for step in migration::pending(STEPS, meta.schema) {
         progress.step(step);
         wire.script(step.sql).await?;

@@ -76,6 +76,7 @@ pub const DIALECT: &Dialect = &Dialect {
     // Planning each lookup would cost more than running it.
     setup: &["SET LOCAL plan_cache_mode = force_generic_plan"],
     positions: "SELECT json_array_elements_text(?2::text::json)::int8",
+    elements: ("json_array_elements(", "::text::json)"),
     is_in: ("= ANY (ARRAY(", "))"),
 };
 

@@ -1,6 +1,5 @@
 //! Writes the search index.
 
-use std::borrow::Cow;
 use std::path::PathBuf;
 
 use warren_model::search::Term;
@@ -9,8 +8,9 @@ use warren_model::{LogRow, RoomId};
 use super::Connection;
 use super::layout::{self, BLOCK, BLOCKS_PER_MERGE, BLOCKS_PER_SEGMENT, SEGMENT};
 use super::postings::{self, Key, Posting};
+use crate::background::Deriving;
 use crate::postgres::{PostgresAccounts, Workload};
-use crate::sql::read::{decode_all, decode_first};
+use crate::sql::read::decode_all;
 use crate::sql::tables::Table;
 use crate::sql::{Columns, Field, Statement, Value};
 use crate::sqlite::SqliteAccounts;
@@ -30,7 +30,6 @@ const MAX_PAGE_BYTES: usize = 32 << 10;
 const ROW_BYTES: usize = 64;
 /// Each number of rows needs its own prepared statement.
 const MAX_PAGES_PER_STATEMENT: usize = 32;
-const ROOMS_PER_PAGE: usize = 1000;
 /// The condition that a block has postings which the pages of its segment lack.
 const MERGEABLE: &str = "NOT merged AND postings IS NOT NULL";
 
@@ -81,58 +80,26 @@ impl SearchIndex {
     pub fn rooms_behind(&mut self, domain: &str) -> Result<Vec<RoomId>, StoreError> {
         let indexed = "(SELECT coalesce(max(block) + 1, 0) FROM search_block WHERE search_block.room = room.id)";
         let (block, segment) = (BLOCK.positions, SEGMENT.positions);
-        let sql = format!(
-            "SELECT id, domain = ?2 AND ((SELECT coalesce(max(seq), 0) FROM log WHERE log.room = room.id) / {block} > \
-             {indexed} OR coalesce((SELECT min(block) FROM search_block WHERE search_block.room = room.id AND {MERGEABLE} \
+        let is_behind = format!(
+            "(SELECT coalesce(max(seq), 0) FROM log WHERE log.room = room.id) / {block} > {indexed} \
+             OR coalesce((SELECT min(block) FROM search_block WHERE search_block.room = room.id AND {MERGEABLE} \
              AND block >= (low + {segment} - 2) / {segment} * {BLOCKS_PER_SEGMENT}) / {BLOCKS_PER_SEGMENT} < \
-             {indexed} / {BLOCKS_PER_SEGMENT}, false)) FROM room WHERE id > ?1 ORDER BY id LIMIT ?3"
+             {indexed} / {BLOCKS_PER_SEGMENT}, false)"
         );
-        let mut behind = Vec::new();
-        let mut after = RoomId(0);
-        loop {
-            let params = [after.0.into(), domain.into(), ROOMS_PER_PAGE.into()];
-            let page = self.read(Statement::new(sql.clone(), params))?;
-            let page: Vec<(RoomId, bool)> = decode_all(page, |c| Ok((c.get()?, c.get()?)))?;
-            behind.extend(page.iter().filter(|(_, is_behind)| *is_behind).map(|(room, _)| *room));
-            let Some((last, _)) = page.get(ROOMS_PER_PAGE - 1) else { return Ok(behind) };
-            after = *last;
-        }
+        self.connection.rooms_where(domain, &is_behind)
     }
 
     /// Lists the rooms in which indexed messages were replaced or deleted.
     pub fn stale_rooms(&mut self) -> Result<Vec<RoomId>, StoreError> {
-        let rooms = self.read(Statement::new("SELECT DISTINCT room FROM search_block WHERE stale", []))?;
+        let rooms =
+            self.connection.read_alone(Statement::new("SELECT DISTINCT room FROM search_block WHERE stale", []))?;
         Ok(decode_all(rooms, Columns::get)?)
     }
 
     /// Updates a part of the room's index in one short transaction. Returns whether more may remain to be done.
     pub fn advance(&mut self, room: RoomId) -> Result<bool, StoreError> {
-        let result = self.connection.begin_indexing(room).and_then(|is_locked| {
-            let has_more = !is_locked || self.update(room)?;
-            // The work is repeated if a crash loses this commit, so it need not be durable.
-            self.connection.commit(false)?;
-            Ok(has_more)
-        });
-        if result.is_err() {
-            self.connection.roll_back();
-        }
-        result
-    }
-
-    fn read(&mut self, statement: Statement<'_>) -> Result<Vec<Columns>, StoreError> {
-        self.connection.begin_read()?;
-        let result = self.connection.run(statement);
-        self.connection.roll_back();
-        result
-    }
-
-    /// Runs a query that yields at most one number, which may be null.
-    fn number<const N: usize>(
-        &mut self,
-        sql: impl Into<Cow<'static, str>>,
-        params: [Value<'_>; N],
-    ) -> Result<Option<u64>, StoreError> {
-        Ok(decode_first(self.connection.run(Statement::new(sql, params))?, Columns::get::<Option<u64>>)?.flatten())
+        let result = self.connection.begin_indexing(room).and_then(|is_locked| Ok(!is_locked || self.update(room)?));
+        self.connection.finish(result)
     }
 
     fn execute<const N: usize>(&mut self, sql: &'static str, params: [Value<'_>; N]) -> Result<(), StoreError> {
@@ -141,19 +108,23 @@ impl SearchIndex {
 
     fn update(&mut self, room: RoomId) -> Result<bool, StoreError> {
         let id = || room.value();
-        let low =
-            self.number("SELECT low FROM room WHERE id = ?1 AND domain <> ?2", [id(), DESTROYED_DOMAIN.into()])?;
+        let low = self
+            .connection
+            .number("SELECT low FROM room WHERE id = ?1 AND domain <> ?2", [id(), DESTROYED_DOMAIN.into()])?;
         // All entries of a destroyed room count as deleted.
         let low = low.unwrap_or(u64::MAX);
-        if let Some(stale) = self.number("SELECT min(block) FROM search_block WHERE room = ?1 AND stale", [id()])? {
+        if let Some(stale) =
+            self.connection.number("SELECT min(block) FROM search_block WHERE room = ?1 AND stale", [id()])?
+        {
             self.replace(room, stale, low)?;
             return Ok(true);
         }
-        let indexed = self.number("SELECT max(block) + 1 FROM search_block WHERE room = ?1", [id()])?.unwrap_or(0);
+        let indexed =
+            self.connection.number("SELECT max(block) + 1 FROM search_block WHERE room = ?1", [id()])?.unwrap_or(0);
         // Retention would soon invalidate a segment again once it has begun to delete it.
         let first_whole = low.saturating_sub(1).div_ceil(SEGMENT.positions) * BLOCKS_PER_SEGMENT;
         let unmerged = format!("FROM search_block WHERE room = ?1 AND {MERGEABLE} AND block >= ?2");
-        let oldest = self.number(format!("SELECT min(block) {unmerged}"), [id(), first_whole.into()])?;
+        let oldest = self.connection.number(format!("SELECT min(block) {unmerged}"), [id(), first_whole.into()])?;
         let segment = oldest.map(|block| block / BLOCKS_PER_SEGMENT);
         if let Some(segment) = segment
             && segment < indexed / BLOCKS_PER_SEGMENT
@@ -165,7 +136,7 @@ impl SearchIndex {
         }
         // The last segment is merged only now that the index has caught up, because each merge writes all of it.
         if let Some(segment) = segment
-            && self.number(format!("SELECT count(*) {unmerged}"), [id(), first_whole.into()])?
+            && self.connection.number(format!("SELECT count(*) {unmerged}"), [id(), first_whole.into()])?
                 >= Some(BLOCKS_PER_MERGE as u64)
         {
             self.merge(room, segment)?;
@@ -187,14 +158,15 @@ impl SearchIndex {
 
     /// The block of the first entry at or after a position.
     fn next_block(&mut self, room: RoomId, from: u64) -> Result<Option<u64>, StoreError> {
-        let next =
-            self.number("SELECT min(seq) FROM log WHERE room = ?1 AND seq >= ?2", [room.value(), from.into()])?;
+        let next = self
+            .connection
+            .number("SELECT min(seq) FROM log WHERE room = ?1 AND seq >= ?2", [room.value(), from.into()])?;
         Ok(next.map(|position| BLOCK.of(position)))
     }
 
     /// Indexes some of the complete blocks, starting at number `first`. Returns whether there were any.
     fn add_blocks(&mut self, room: RoomId, first: u64, low: u64) -> Result<bool, StoreError> {
-        let head = self.number("SELECT max(seq) FROM log WHERE room = ?1", [room.value()])?.unwrap_or(0);
+        let head = self.connection.number("SELECT max(seq) FROM log WHERE room = ?1", [room.value()])?.unwrap_or(0);
         let mut from = low.max(BLOCK.first(first));
         let mut rows = Vec::new();
         let mut postings = 0;
@@ -220,7 +192,7 @@ impl SearchIndex {
         let range = || [room.value(), first.into(), BLOCK.last(block).into()];
         let size = "SELECT sum(length(payload)) FROM log WHERE room = ?1 AND seq BETWEEN ?2 AND ?3 AND kind = 1";
         // Retention will soon invalidate a block again once it has begun to delete it.
-        if low > first || self.number(size, range())?.unwrap_or(0) > MAX_BLOCK_BYTES {
+        if low > first || self.connection.number(size, range())?.unwrap_or(0) > MAX_BLOCK_BYTES {
             return Ok((NewRow { number: block, postings: None }, 0));
         }
         let select = Statement::new(LogRow::select("AND seq BETWEEN ?2 AND ?3 AND kind = 1"), range());

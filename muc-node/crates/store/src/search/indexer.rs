@@ -3,30 +3,26 @@
 
 use std::collections::BTreeSet;
 use std::io;
-use std::sync::mpsc::{self, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use warren_model::{RoomId, Row};
 
 use super::SearchIndex;
 use super::layout::BLOCK;
+use crate::background::{Background, Pacer};
 use crate::{StoreError, Work};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// How often all rooms are checked for entries that [`Indexer::observe`] has not reported.
 const SWEEP_INTERVAL: Duration = Duration::from_mins(10);
-const MIN_PAUSE: Duration = Duration::from_millis(2);
 
 type Rooms = Arc<Mutex<BTreeSet<RoomId>>>;
 
 /// A handle to the indexing thread.
 pub struct Indexer {
     grown: Rooms,
-    stop: Sender<()>,
-    thread: JoinHandle<()>,
-    is_remote: bool,
+    thread: Background,
 }
 
 impl Indexer {
@@ -36,12 +32,10 @@ impl Indexer {
     ///
     /// If the thread cannot be spawned.
     pub fn start(index: SearchIndex, domain: String) -> io::Result<Self> {
-        let (stop, stopped) = mpsc::channel();
         let grown = Rooms::default();
         let is_remote = index.is_remote;
-        let worker = Worker { index, domain, grown: grown.clone(), stopped, is_failing: false };
-        let thread = thread::Builder::new().name("store-indexer".to_owned()).spawn(move || worker.run())?;
-        Ok(Self { grown, stop, thread, is_remote })
+        let worker = Worker { index, domain, grown: grown.clone(), is_failing: false };
+        Ok(Self { grown, thread: Background::spawn("store-indexer", is_remote, |pacer| worker.run(&pacer))? })
     }
 
     /// Schedules the room of a work item that completes a block. If the thread looks before the item is committed, the
@@ -54,14 +48,9 @@ impl Indexer {
         }
     }
 
-    /// Stops the thread after its current transaction. Waits for that only on SQLite, which merges its write-ahead log
-    /// when the last connection closes. An unreachable server would delay the shutdown for nothing.
+    /// Stops the thread after its current transaction.
     pub fn stop(self) {
-        drop(self.stop);
-        if !self.is_remote {
-            // The panic hook has already reported a panic.
-            let _ = self.thread.join();
-        }
+        self.thread.stop();
     }
 }
 
@@ -69,35 +58,33 @@ struct Worker {
     index: SearchIndex,
     domain: String,
     grown: Rooms,
-    stopped: Receiver<()>,
     is_failing: bool,
 }
 
 impl Worker {
-    fn run(mut self) {
+    fn run(mut self, pacer: &Pacer) {
         let mut pending = BTreeSet::new();
         let mut sweep_at = Instant::now();
-        while self.sleep(if pending.is_empty() { POLL_INTERVAL } else { Duration::ZERO }) {
+        while pacer.sleep(if pending.is_empty() { POLL_INTERVAL } else { Duration::ZERO }) {
             if let Err(error) = self.find_work(&mut pending, &mut sweep_at) {
                 self.report(&error);
             }
             // The rooms take turns, so that a large archive does not delay the others.
             for room in std::mem::take(&mut pending) {
                 let started = Instant::now();
-                let pause = match self.index.advance(room) {
+                let goes_on = match self.index.advance(room) {
                     Ok(has_more) => {
                         self.is_failing = false;
                         pending.extend(has_more.then_some(room));
-                        // Leave the database to the group commit for at least half of the time.
-                        started.elapsed().max(MIN_PAUSE)
+                        pacer.rest(started.elapsed())
                     }
                     // A sweep finds the room again.
                     Err(error) => {
                         self.report(&error);
-                        POLL_INTERVAL
+                        pacer.sleep(POLL_INTERVAL)
                     }
                 };
-                if !self.sleep(pause) {
+                if !goes_on {
                     return;
                 }
             }
@@ -119,10 +106,5 @@ impl Worker {
         if !std::mem::replace(&mut self.is_failing, true) {
             tracing::warn!(%error, "cannot update the search index: searches are slower until a retry succeeds");
         }
-    }
-
-    /// Returns `false` if the thread has to stop.
-    fn sleep(&self, time: Duration) -> bool {
-        self.stopped.recv_timeout(time) == Err(RecvTimeoutError::Timeout)
     }
 }

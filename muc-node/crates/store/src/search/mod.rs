@@ -26,8 +26,19 @@ pub(crate) struct Dialect {
     pub setup: &'static [&'static str],
     /// Selects the numbers in the JSON array `?2`.
     pub positions: &'static str,
+    /// Encloses a parameter, and makes a table of the elements of that JSON array.
+    pub elements: (&'static str, &'static str),
     /// Encloses a subquery whose results are looked up in an index, whatever the planner's statistics say.
     pub is_in: (&'static str, &'static str),
+}
+
+impl Dialect {
+    /// Selects rows of `columns` integers from the parameter with this number, which is a JSON array of arrays.
+    pub fn select_numbers(&self, columns: usize, parameter: usize) -> String {
+        let (open, close) = self.elements;
+        let values: Vec<_> = (0..columns).map(|n| format!("CAST(value ->> {n} AS int8) AS c{n}")).collect();
+        format!("SELECT {} FROM {open}?{parameter}{close}", values.join(", "))
+    }
 }
 
 /// A connection that can write the index.

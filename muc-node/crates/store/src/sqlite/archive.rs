@@ -48,5 +48,3 @@ END;
 pub const FILL_GAP: &str = "INSERT INTO log (room, seq, epoch, lane, batch, kind, at, eff, nick, payload) \
     SELECT room, ?2, 0, ?3, ?4, 9, 0, 0, '', x'' FROM log_total WHERE room = ?1 AND through >= ?2 \
     ON CONFLICT DO NOTHING";
-
-pub const TAG_LIST: &str = "SELECT value ->> 0, value ->> 1, value ->> 2 FROM json_each(?3)";

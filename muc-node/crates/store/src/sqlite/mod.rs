@@ -5,6 +5,7 @@
 //! becomes the sole owner of the whole store ([`Backend::take_over`]).
 
 mod accounts;
+mod amendments;
 pub(crate) mod archive;
 mod files;
 mod lock;

@@ -7,8 +7,7 @@ use rusqlite::{Connection, ErrorCode, OptionalExtension};
 
 use super::read::run_all;
 use crate::StoreError;
-use crate::amendments::Backfill;
-use crate::migration::{self, Conversion, Progress, Step, expire_hidden_texts, legacy_rooms};
+use crate::migration::{self, Progress, Step, expire_hidden_texts, legacy_rooms};
 use crate::sql::{Corrupt, Schema};
 
 /// The `application_id` that identifies a Warren store: "Wrrn" in ASCII.
@@ -74,10 +73,7 @@ const STEPS: &[Step] = &[
     Step::new("add the phones that equal sites share", crate::accounts::phones::TABLE),
     migration::COMPLETE_VALUES,
     super::search::REBUILD,
-    Step {
-        conversion: Some(|| Conversion::Amendments(Backfill::start(HAS_AMENDMENT_MARKER, None))),
-        ..Step::new("index corrections, reactions and removals", AMENDMENTS)
-    },
+    super::amendments::STEP,
     super::archive::STEP,
     crate::digests::SQLITE_STEP,
 ];
@@ -255,17 +251,6 @@ CREATE TABLE routed (
 const FOREIGN_IDS: &str = "
 CREATE INDEX IF NOT EXISTS log_id ON log (room, id) WHERE id IS NOT NULL;
 ";
-// The trigger now ignores the new column. Otherwise, filling it would end the files of corrections.
-const AMENDMENTS: &str = "
-ALTER TABLE log ADD COLUMN amends INTEGER;
-CREATE INDEX log_amends ON log (room, amends, seq) WHERE amends IS NOT NULL;
-DROP TRIGGER file_message_updated;
-CREATE TRIGGER file_message_updated AFTER UPDATE OF kind, jid, nick, payload ON log BEGIN
-    UPDATE file SET ended = true WHERE room = old.room AND seq = old.seq;
-END;
-";
-const HAS_AMENDMENT_MARKER: &str = "instr(payload, CAST('<replace' AS BLOB)) \
-    OR instr(payload, CAST('<reactions' AS BLOB)) OR instr(payload, CAST('retract' AS BLOB))";
 const RESERVED_NICK: &str = "ALTER TABLE affiliation ADD COLUMN nick TEXT;";
 const LAST_NICK: &str = "ALTER TABLE affiliation ADD COLUMN last_nick TEXT;";
 const LEGACY_JID: &str = "ALTER TABLE affiliation ADD COLUMN legacy_jid INTEGER NOT NULL DEFAULT 1;";

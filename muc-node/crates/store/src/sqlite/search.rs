@@ -53,8 +53,12 @@ END;
 ",
 );
 
-pub const DIALECT: &Dialect =
-    &Dialect { setup: &[], positions: "SELECT value FROM json_each(?2)", is_in: ("IN (", ")") };
+pub const DIALECT: &Dialect = &Dialect {
+    setup: &[],
+    positions: "SELECT value FROM json_each(?2)",
+    elements: ("json_each(", ")"),
+    is_in: ("IN (", ")"),
+};
 
 impl Connection for SqliteAccounts {
     fn begin_indexing(&mut self, _: RoomId) -> Result<bool, StoreError> {

@@ -22,8 +22,8 @@ static OCCUPANT: Sql =
 static AFFILIATION: Sql = Sql::new(|| insert::<AffiliationRow>(&["room"]) + &AffiliationRow::or_replace("room, jid"));
 static PEERING: Sql = Sql::new(|| insert::<PeeringRow>(&["room"]) + &PeeringRow::or_replace("room, peer"));
 static RECORD: Sql = Sql::new(|| insert::<RecordRow>(&["room"]) + &RecordRow::or_replace("room, key"));
-static LOG: Sql = Sql::new(|| insert::<LogRow>(&["room", "lane", "batch", "amends"]));
-static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq") + ", amends = excluded.amends");
+static LOG: Sql = Sql::new(|| insert::<LogRow>(&["room", "lane", "batch"]));
+static PAST: Sql = Sql::new(|| LOG.clone() + &LogRow::or_replace("room, seq"));
 static FMUC_KEY: Sql = Sql::new(|| insert::<FmucKeyRow>(&["room"]) + "ON CONFLICT DO NOTHING");
 static OPEN_LANE: Sql = Sql::new(|| format!("SELECT {LAST_BATCH}, epoch FROM lane WHERE id = ?1 AND open = 1"));
 const SET_LAST_BATCH: &str = "UPDATE lane SET batch = ?2 WHERE id = ?1";
@@ -253,13 +253,13 @@ impl GroupWriter<'_> {
             Row::Record(r) => self.insert(&RECORD, [Value::Int(id)], r),
             Row::RecordGone(key) => self.run("DELETE FROM room_record WHERE room = ?1 AND key = ?2", params![id, key]),
             Row::Log(l) => {
-                self.insert_entry(&LOG, id, l)?;
+                self.insert_entry(&LOG, room, l)?;
                 self.spans.extend(room, l.seq);
                 Ok(())
             }
             Row::UpsertLog(l) => {
                 self.run(super::archive::FILL_GAP, [id, int(l.seq.0), self.lane, self.batch])?;
-                self.insert_entry(&PAST, id, l)
+                self.insert_entry(&PAST, room, l)
             }
             Row::FmucKey(k) => self.insert(&FMUC_KEY, [Value::Int(id)], k),
             Row::File(file, change) => self.execute_all(files::change(room, file, change)),
@@ -282,9 +282,9 @@ impl GroupWriter<'_> {
         statements.into_iter().try_for_each(|statement| self.execute(statement))
     }
 
-    fn insert_entry(&self, sql: &str, room: i64, entry: &LogRow) -> rusqlite::Result<()> {
-        let [room, lane, batch] = [room, self.lane, self.batch].map(Value::Int);
-        self.insert(sql, [room, lane, batch, amendments::column(entry)], entry)
+    fn insert_entry(&self, sql: &str, room: RoomId, entry: &LogRow) -> rusqlite::Result<()> {
+        self.insert(sql, [int(room.0), self.lane, self.batch].map(Value::Int), entry)?;
+        amendments::insert(super::search::DIALECT, [(room, entry)]).map_or(Ok(()), |index| self.execute(index))
     }
 
     fn insert<'a, const N: usize>(

@@ -8,7 +8,9 @@ use warren_model::{LogKind, LogRow, RoomId, Seq, UnixMs};
 
 use super::{BLOCK_POSITIONS, STALE, authorless_tag, block_of};
 use crate::accounts::Connection;
+use crate::background::Deriving;
 use crate::postgres::{self, PostgresAccounts, Workload};
+use crate::search::Dialect;
 use crate::sql::read::{decode_all, decode_first, page};
 use crate::sql::tables::Table;
 use crate::sql::{Columns, Field, Statement, Value};
@@ -22,14 +24,12 @@ const MAX_BYTES_PER_TRANSACTION: u64 = 256 << 10;
 const BYTES_PER_BLOCK: u64 = 16 << 10;
 /// The space that a row of `log_tag` takes, with its indexes.
 const STORED_TAG_BYTES: u64 = 150;
-const ROOMS_PER_PAGE: usize = 1000;
 
 /// A connection that maintains the summaries of an existing store. It needs no lane, because they derive from committed
 /// rows. Any number of nodes may use one at the same time. All methods block.
 pub struct LogSummary {
     connection: Box<dyn Connection>,
-    /// Selects the rows `(tag, first, last)` from the JSON array `?3`.
-    tag_list: &'static str,
+    dialect: &'static Dialect,
     tags_of: TagsOf,
     space: BulkSpace,
 }
@@ -74,13 +74,13 @@ impl LogSummary {
     /// Uses the SQLite store at `path`.
     pub fn sqlite(path: impl Into<PathBuf>, options: Options, tags_of: TagsOf) -> Self {
         let connection = Box::new(SqliteAccounts::new(path.into(), options));
-        Self { connection, tag_list: crate::sqlite::archive::TAG_LIST, tags_of, space: BulkSpace::default() }
+        Self { connection, dialect: crate::sqlite::search::DIALECT, tags_of, space: BulkSpace::default() }
     }
 
     /// Uses the PostgreSQL store at `dsn`.
     pub fn postgres(dsn: &str, options: PostgresOptions, tags_of: TagsOf) -> Result<Self, StoreError> {
         let connection = Box::new(PostgresAccounts::new(dsn, options, Workload::Background)?);
-        Ok(Self { connection, tag_list: postgres::archive::TAG_LIST, tags_of, space: BulkSpace::default() })
+        Ok(Self { connection, dialect: postgres::search::DIALECT, tags_of, space: BulkSpace::default() })
     }
 
     /// Adds no blocks for which `space` does not suffice. Readers then scan those entries.
@@ -103,19 +103,12 @@ impl LogSummary {
 
     /// Lists the rooms of `domain` that have new entries, and all rooms with stale blocks. Those include destroyed ones.
     pub fn rooms_behind(&mut self, domain: &str) -> Result<Vec<RoomId>, StoreError> {
-        let stale = self.read(Statement::new("SELECT DISTINCT room FROM log_tag WHERE tag = 0", []))?;
+        let stale =
+            self.connection.read_alone(Statement::new("SELECT DISTINCT room FROM log_tag WHERE tag = 0", []))?;
         let mut behind: Vec<RoomId> = decode_all(stale, Columns::get)?;
-        let sql = "SELECT id, domain = ?2 AND (SELECT coalesce(max(seq), 0) FROM log WHERE log.room = room.id) > \
-                   coalesce((SELECT through FROM log_total WHERE log_total.room = room.id), 0) \
-                   FROM room WHERE id > ?1 ORDER BY id LIMIT ?3";
-        let mut after = RoomId(0);
-        loop {
-            let page = self.read(Statement::new(sql, [after.value(), domain.into(), ROOMS_PER_PAGE.into()]))?;
-            let page: Vec<(RoomId, bool)> = decode_all(page, |c| Ok((c.get()?, c.get()?)))?;
-            behind.extend(page.iter().filter(|(_, is_behind)| *is_behind).map(|(room, _)| *room));
-            let Some((last, _)) = page.get(ROOMS_PER_PAGE - 1) else { break };
-            after = *last;
-        }
+        let has_new_entries = "(SELECT coalesce(max(seq), 0) FROM log WHERE log.room = room.id) > \
+                               coalesce((SELECT through FROM log_total WHERE log_total.room = room.id), 0)";
+        behind.extend(self.connection.rooms_where(domain, has_new_entries)?);
         behind.sort_unstable();
         behind.dedup();
         Ok(behind)
@@ -123,16 +116,8 @@ impl LogSummary {
 
     /// Updates a part of the room's summary in one short transaction. Returns whether more may remain to be done.
     pub fn advance(&mut self, room: RoomId) -> Result<bool, StoreError> {
-        let result = self.begin(room).and_then(|is_locked| {
-            let has_more = !is_locked || self.update(room)?;
-            // The work is repeated if a crash loses this commit, so it need not be durable.
-            self.connection.commit(false)?;
-            Ok(has_more)
-        });
-        if result.is_err() {
-            self.connection.roll_back();
-        }
-        result
+        let result = self.begin(room).and_then(|is_locked| Ok(!is_locked || self.update(room)?));
+        self.connection.finish(result)
     }
 
     /// Begins a transaction during which no other commit replaces or deletes entries of the room's log. Returns `false`
@@ -146,27 +131,11 @@ impl LogSummary {
         Ok(decode_first(locked, Columns::get)? == Some(true))
     }
 
-    fn read(&mut self, statement: Statement<'_>) -> Result<Vec<Columns>, StoreError> {
-        self.connection.begin_read()?;
-        let result = self.connection.run(statement);
-        self.connection.roll_back();
-        result
-    }
-
-    /// Runs a query that yields at most one position, which may be null.
-    fn position<const N: usize>(
-        &mut self,
-        sql: &'static str,
-        params: [Value<'_>; N],
-    ) -> Result<Option<Seq>, StoreError> {
-        Ok(decode_first(self.connection.run(Statement::new(sql, params))?, Columns::get::<Option<Seq>>)?.flatten())
-    }
-
     fn update(&mut self, room: RoomId) -> Result<bool, StoreError> {
         let id = || room.value();
-        let head = self.position("SELECT max(seq) FROM log WHERE room = ?1", [id()])?.unwrap_or_default();
+        let head = self.connection.number("SELECT max(seq) FROM log WHERE room = ?1", [id()])?.map_or_default(Seq);
         // A log that has lost its newest entries assigns their positions again.
-        let stored = self.position("SELECT through FROM log_total WHERE room = ?1", [id()])?;
+        let stored = self.connection.number("SELECT through FROM log_total WHERE room = ?1", [id()])?.map(Seq);
         let mut through = stored.unwrap_or_default().min(head);
         let mut messages = 0;
         let mut bytes = 0;
@@ -200,9 +169,9 @@ impl LogSummary {
     /// The oldest block that is stale or has entries after `through`. Taking the oldest leaves no gap in the totals.
     fn next_block(&mut self, room: RoomId, through: Seq, head: Seq) -> Result<Option<u64>, StoreError> {
         let stale = "SELECT last_seq FROM log_tag WHERE room = ?1 AND tag = ?2 ORDER BY last_seq LIMIT 1";
-        let stale = self.position(stale, [room.value(), STALE.0.into()])?;
+        let stale = self.connection.number(stale, [room.value(), STALE.0.into()])?.map(Seq);
         let new = "SELECT min(seq) FROM log WHERE room = ?1 AND seq > ?2 AND seq <= ?3";
-        let new = self.position(new, [room.value(), through.value(), head.value()])?;
+        let new = self.connection.number(new, [room.value(), through.value(), head.value()])?.map(Seq);
         Ok(stale.into_iter().chain(new).map(block_of).min())
     }
 
@@ -232,7 +201,7 @@ impl LogSummary {
         let insert = format!(
             "INSERT INTO log_tag (room, block, tag, first_seq, last_seq) \
              SELECT CAST(?1 AS int8), CAST(?2 AS int8), listed.* FROM ({}) AS listed",
-            self.tag_list
+            self.dialect.select_numbers(3, 3)
         );
         let tags = Value::Text(format!("{tags:?}").into());
         self.connection.run(Statement::new(insert, [room.value(), block.into(), tags]))?;

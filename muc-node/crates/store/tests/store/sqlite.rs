@@ -42,9 +42,7 @@ fn migration_indexes_the_stored_amendments() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("rooms.db");
     let lane = warren_store::conformance::write_amendments(&mut open(&path).unwrap());
-    let earlier = "DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; UPDATE meta SET schema = 43; \
-                   DROP TRIGGER file_message_updated; CREATE TRIGGER file_message_updated AFTER UPDATE ON log BEGIN \
-                   UPDATE file SET ended = true WHERE room = old.room AND seq = old.seq; END";
+    let earlier = "DELETE FROM log_amendment; UPDATE meta SET schema = 43";
     Connection::open(&path).unwrap().execute_batch(earlier).unwrap();
     let mut store = open(&path).unwrap();
     warren_store::conformance::check_amendments(&mut store);
@@ -131,7 +129,6 @@ fn migration_keys_forwarded_stanza_numbers_by_room() {
                   ALTER TABLE affiliation DROP COLUMN notify; ALTER TABLE room DROP COLUMN vcard; ALTER TABLE peering DROP COLUMN away_until; \
                   ALTER TABLE affiliation DROP COLUMN last_nick; ALTER TABLE affiliation DROP COLUMN legacy_jid; \
                   ALTER TABLE object DROP COLUMN peer_key; ALTER TABLE object DROP COLUMN peer_key_uid; \
-                  DROP INDEX log_amends; ALTER TABLE log DROP COLUMN amends; \
                   DROP INDEX object_room; DROP TABLE tombstone; UPDATE meta SET schema = 2; \
                   CREATE TABLE routed (shard INTEGER NOT NULL, source TEXT NOT NULL, n INTEGER NOT NULL, \
                   PRIMARY KEY (shard, source)) WITHOUT ROWID;";

@@ -47,7 +47,7 @@ fn create_room(store: &mut Postgres) {
 fn migration_indexes_the_stored_amendments_and_can_be_repeated() {
     let (dsn, name) = database();
     let lane = warren_store::conformance::write_amendments(&mut open(&dsn).unwrap());
-    sql(&name, "ALTER TABLE log DROP COLUMN amends");
+    sql(&name, "DROP TABLE log_amendment");
     for _ in 0..2 {
         sql(&name, "UPDATE meta SET schema = 48");
         warren_store::conformance::check_amendments(&mut open(&dsn).unwrap());
