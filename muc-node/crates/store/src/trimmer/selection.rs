@@ -176,10 +176,6 @@ impl LogStats {
         now: UnixMs,
     ) -> Result<TrimStep, StoreError> {
         let room = summary.id;
-        // A new count would include the entries whose deletion is still under way.
-        if self.has_rewrites && self.exceeds(retention) && reader.trimmed(room)?.low.max(Seq(1)) > self.trimmed {
-            *self = Self::default();
-        }
         if self.unread && self.counted == Seq(0) {
             self.start_from_summary(reader, room)?;
         }
@@ -194,6 +190,11 @@ impl LogStats {
         let cutoff = cutoff(retention, now);
         let mut step =
             TrimStep { log: Seq(0), keys: Seq(0), deleted: Deleted::default(), visits: Vec::new(), more: self.unread };
+        // A new count would include the entries whose deletion is still under way.
+        if self.has_rewrites && self.exceeds(retention) && reader.trimmed(room)?.low.max(Seq(1)) > self.trimmed {
+            *self = Self::default();
+            return Ok(TrimStep { more: true, ..step });
+        }
         if self.keys {
             step.keys = reader.old_keys(room, MAX_FOREIGN_IDS, ROWS_PER_STEP)?;
             self.keys = step.keys > Seq(0);
