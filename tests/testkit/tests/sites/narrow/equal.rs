@@ -152,3 +152,21 @@ fn only_the_same_person_can_take_a_nick_from_another_equal_site() {
     assert_eq!(holder_on(&fleet, 0).as_deref(), Some("u0@s0.lit/r"));
     assert_eq!(holder_on(&fleet, 1).as_deref(), Some("u0@s1.lit/phone"));
 }
+
+#[test]
+fn announced_outage_of_an_equal_site_ends_with_its_return() {
+    for absent in 0..3 {
+        let mut fleet = Fleet::new(Shape::Equal(3));
+        for step in [Step::Isolate(absent), Step::Say(absent, 0), Step::Wait(40_000), Step::Heal(absent)] {
+            fleet.perform(step);
+        }
+        fleet.wait(120);
+        for site in 0..3 {
+            let log = fleet.network.room_log(site, &room(site));
+            let texts: String = log.iter().map(|row| String::from_utf8_lossy(&row.payload)).collect();
+            let counts =
+                ["no longer connects", " unreachable", "is reachable again"].map(|it| texts.matches(it).count());
+            assert_eq!([counts[0], counts[1]], [0, counts[2]], "site {site} after the outage of {absent}: {texts}");
+        }
+    }
+}

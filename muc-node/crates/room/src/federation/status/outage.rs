@@ -254,14 +254,6 @@ impl Health<'_> {
         digest: Option<&mut Digest>,
     ) -> bool {
         let peer = tracker.episode().via.as_ref().unwrap_or(remote);
-        let Some(peering) = self.room.federation.peering(peer) else {
-            let Episode { opening, late, .. } = *tracker.episode();
-            if opening.is_some() || late.is_some() {
-                self.post_outage_notice(remote, tracker.episode(), None, digest);
-            }
-            Episode::delete(remote, &mut self.room.outbox);
-            return false;
-        };
         let (timers, session) = (self.policy().peer_timers(peer), sessions.get(peer));
         let awaits_synced = session.is_some_and(|session| session.awaits_synced);
         let mut timing = Timing::of(timers);
@@ -269,7 +261,20 @@ impl Health<'_> {
             // `<synced/>` can be lost, so silence also ends the catch-up.
             timing.settle = timers.ack_timeout * 2;
         }
-        let mut connection = connection_of(self.room, peering, awaits_synced, self.now);
+        let is_open = tracker.episode().opening.is_some() || tracker.episode().late.is_some();
+        let mut connection = match self.room.federation.peering(peer) {
+            Some(peering) => connection_of(self.room, peering, awaits_synced, self.now),
+            // An equal site remains a part of the room while the route to it changes.
+            None if is_open && self.topology().is_reached_through_equal_site(remote) => Connection::Up,
+            None if is_open && self.policy().is_equal(remote) => Connection::Unused,
+            None => {
+                if is_open {
+                    self.post_outage_notice(remote, tracker.episode(), None, digest);
+                }
+                Episode::delete(remote, &mut self.room.outbox);
+                return false;
+            }
+        };
         let is_reported = tracker.episode().via.is_some();
         if !tracker.episode().unreachable
             && matches!(connection, Connection::Down(..))
