@@ -203,6 +203,7 @@ impl Sharing<'_> {
             Signal::Subscribe => self.room.offers().check_copies_at(peer.domain().as_str()),
             Signal::Check => self.report_stored_offer(peer),
             Signal::Offer(part) if self.ends_for_successor(peer, &part.header) => {}
+            Signal::Withdraw(header, _) if self.ends_for_successor(peer, header) => {}
             Signal::Offer(part) => self.handle_offer(peer, stanza, id.unwrap_or_default(), part),
             Signal::Withdraw(header, kind) => self.handle_withdrawal(peer, id, header, *kind),
             Signal::Describe(header) => self.send_state(peer, id, header),

@@ -343,3 +343,13 @@ fn rebuilt_site_pages_while_its_recovery_waits_for_a_peer_that_has_left() {
     let loss = [Wait(852), Wait(89_748), Wait(28_774), Wait(867), Rebuild(1), Heal(0)];
     check(Equal(3), &[&first[..], &cut, &second, &loss].concat());
 }
+
+#[test]
+fn copy_that_has_missed_one_destruction_ends_with_the_next() {
+    check(Star, &[Cut(2, 0), Destroy, Heal(0), Destroy]);
+}
+
+#[test]
+fn link_falls_silent_after_a_missed_destruction_and_a_withdrawal() {
+    check(Standby, &[Cut(2, 0), Destroy, Interrupt(LastMember, 3000)]);
+}

@@ -225,13 +225,17 @@ impl Offer {
 impl Sharing<'_> {
     /// Returns true if the error responds to an offer.
     pub(super) fn handle_error_from_copy(&mut self, copy: &BareJid, stanza: &Stanza) -> bool {
-        let Some(offer) = self.room.peer_features.offers.by_copy.get_mut(copy) else { return false };
         let Some(error) = StanzaError::read(&stanza.content).filter(|error| is_final(error, copy)) else {
             return false;
         };
+        let refused = stanza.head.id.as_deref().and_then(version_of);
+        if refused.is_some() && error.condition == Condition::ItemNotFound {
+            self.do_without_state_of(copy);
+        }
+        let Some(offer) = self.room.peer_features.offers.by_copy.get_mut(copy) else { return false };
         offer.check.stop();
         let version = offer.state.version();
-        if stanza.head.id.as_deref().and_then(version_of) != Some(version) {
+        if refused != Some(version) {
             if error.condition == Condition::ItemNotFound {
                 self.room.offers().handle_missing_copy(copy);
             }

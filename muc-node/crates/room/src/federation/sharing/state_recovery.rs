@@ -214,9 +214,7 @@ impl Sharing<'_> {
             return;
         }
         let Some(snapshot) = Snapshot::read(&part.header, &part.items, state) else {
-            let earlier = state_recovery.reports.remove(copy).unwrap_or_default();
-            let report = CopyReport { recovery: recovery.id, mismatch: None, unconfirmed: 0, ..earlier };
-            return self.store_copy_report(copy, report);
+            return self.do_without_state_of(copy);
         };
         let offer = self.room.peer_features.offers.by_copy.get(copy);
         if offer.is_some_and(|offer| offer.state.version() == snapshot.version) {
@@ -250,6 +248,15 @@ impl Sharing<'_> {
             offer.supersede(stored, self.now);
             offer.save(copy, &mut self.room.outbox);
             self.room.federation.sharing.invalidate();
+        }
+    }
+
+    /// Ends the open recovery's requests for the state of `copy`, which has none to give.
+    pub(super) fn do_without_state_of(&mut self, copy: &BareJid) {
+        let Some(recovery) = self.room.info.site().recovery.as_ref().map(|it| it.id.clone()) else { return };
+        if self.room.offers().awaits_state_of(copy) {
+            let earlier = self.room.peer_features.offers.state_recovery.reports.remove(copy).unwrap_or_default();
+            self.store_copy_report(copy, CopyReport { recovery, mismatch: None, unconfirmed: 0, ..earlier });
         }
     }
 

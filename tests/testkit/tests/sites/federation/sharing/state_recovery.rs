@@ -464,3 +464,23 @@ fn neither_a_sync_nor_a_recovery_reveals_what_a_withdrawn_copy_has_logged() {
     assert_counts(&mut fleet, HUB, "ops", &expected);
     assert_complete(&fleet, HUB);
 }
+
+#[test]
+fn recovery_stops_asking_for_the_state_of_a_copy_that_has_vanished() {
+    let mut fleet = Fleet::new(1);
+    fleet.declare(HUB, "ops", private());
+    use_room(&mut fleet);
+    fleet.offline.insert(1);
+    fleet.reinstall(HUB);
+    fleet.set_peer(HUB, 1, |ship| ship.rooms = PeerRooms::Listed);
+    fleet.declare(HUB, "ops", private());
+    fleet.delay = Some("<describe");
+    recover(&mut fleet, HUB, &[2], None);
+    fleet.offline.clear();
+    fleet.wait(30);
+    fleet.reinstall(1);
+    fleet.delay = None;
+    fleet.wait(300);
+    assert_has(&fleet.arrived(1), "<describe");
+    assert!(fleet.sites[HUB].nodes().next().unwrap().recovery().unwrap().ended.is_some(), "{}", report(&fleet, HUB));
+}
