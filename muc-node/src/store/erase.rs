@@ -300,19 +300,22 @@ fn erase_from_room(
     if erasure.redact_config(&mut config) {
         changes.push(Row::Room(RoomRow { config: config_to_store(&config), ..room.clone() }));
     }
-    if erasure.review_affiliation(affiliations) {
-        changes.push(Row::AffiliationGone(user.clone()));
-    }
     changes.extend(listing_removal(&rows.records, user));
     let is_of_equal_site = config.has_equal_sites() && user_site != UserSite::Other;
     changes.extend(erased_alert_rows(&rows, user, is_of_equal_site));
     changes.extend(erased_on_call_row(&rows, user, is_of_equal_site, now));
+    let mut has_new_data = erasure.has_entries() || !changes.is_empty();
+    if erasure.review_affiliation(affiliations) {
+        changes.push(Row::AffiliationGone(user.clone()));
+        // A group grants the affiliation again after each erasure.
+        has_new_data |= affiliations.iter().any(|row| row.jid == *user && !row.is_from_group());
+    }
     let has_changes = erasure.has_entries() || !changes.is_empty();
     let request =
         if user_site == UserSite::This { request_rows(&rows, &erasure, has_changes, now) } else { Vec::new() };
     let needs_request = !request.is_empty();
     // An earlier confirmation does not cover newer entries.
-    let mut sites = if has_changes { BTreeMap::new() } else { stored_progress(&rows, user) };
+    let mut sites = if has_new_data { BTreeMap::new() } else { stored_progress(&rows, user) };
     if needs_request && sites.is_empty() {
         sites.extend(peerings.iter().map(|peering| (peering.peer.domain().to_string(), SiteErasure::Planned)));
     }

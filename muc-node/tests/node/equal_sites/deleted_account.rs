@@ -29,3 +29,11 @@ async fn deleted_account_leaves_the_list_of_every_site() -> Result<()> {
     }
     Ok(())
 }
+
+#[tokio::test]
+async fn repeated_erasure_of_a_group_member_shows_which_sites_have_confirmed() {
+    let company = Company::running().await;
+    company.site(EAST).ok("erase alice@east.lit --yes").await;
+    let is_confirmed = |report: &str| report.contains("Confirmed by: rooms.north.lit, rooms.west.lit");
+    company.site(EAST).wait_until("erase alice@east.lit", is_confirmed).await;
+}
