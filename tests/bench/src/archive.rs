@@ -23,8 +23,8 @@ const MAX_RESTART_GROWTH: f64 = 1.5;
 /// The limit for work that should not depend on the size of the archive.
 const MAX_GROWTH: f64 = 3.0;
 const MAX_FREQUENT_SEARCH_GROWTH: f64 = 12.0;
-/// The limit for work that has to read everything.
-const MAX_LINEAR_GROWTH: f64 = 15.0;
+/// The limit for work that is proportional to the archive. Each step can cost twice as much once the caches overflow.
+const MAX_LINEAR_GROWTH: f64 = 20.0;
 const MAX_UPGRADE_SECONDS: f64 = 60.0;
 
 /// The cost of one operation on one site.

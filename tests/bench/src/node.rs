@@ -18,6 +18,9 @@ use crate::{Bound, Limit, codec, digest, time};
 /// The number of rounds. Each round measures the node and then a baseline, such as plain socket writes. Alternating
 /// keeps the two comparable while their costs and the kernel's CPU accounting vary over time.
 const ROUNDS: u64 = 7;
+/// The baseline has no socket, no delivery and no search index. In a profile, the writer and the event loop each take about
+/// 40 % of the time, and the index and the summaries the rest.
+const MAX_SMALL_ROOM_COST: f64 = 8.0;
 
 pub fn bounds() -> Result<Vec<Bound>> {
     let dir = tempfile::tempdir()?;
@@ -38,7 +41,7 @@ pub fn bounds() -> Result<Vec<Bound>> {
         Bound {
             label: "1,000 rooms x 5, CPU per message : decode + HMAC + SQLite row",
             ratio,
-            limit: Limit::AtMost(5.0),
+            limit: Limit::AtMost(MAX_SMALL_ROOM_COST),
             figures: format!("{message:.0} ns : {:.0} ns (row {row:.0} ns)", message / ratio),
         },
     ])

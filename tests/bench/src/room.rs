@@ -17,6 +17,9 @@ use crate::{Bound, Limit, digest, time};
 
 /// Enough for all rounds of both measurements.
 const MESSAGES: u32 = 40_000;
+/// The room also looks for mentions, encodes the row and renders the broadcast. Even at this limit, it takes less than a
+/// tenth of a node's time for a message in a small room.
+const MAX_COST: f64 = 2.0;
 
 pub fn bounds() -> Vec<Bound> {
     let messages: Vec<_> = (0..MESSAGES).map(numbered_message).collect();
@@ -42,7 +45,7 @@ pub fn bounds() -> Vec<Bound> {
         Bound {
             label: "Room::handle of a message : 1 decode + 1 HMAC",
             ratio: cost,
-            limit: Limit::UpperTarget(1.0),
+            limit: Limit::AtMost(MAX_COST),
             figures: format!("{handle_nanos:.0} ns : {baseline_nanos:.0} ns"),
         },
         Bound {

@@ -14,7 +14,7 @@ use warren_store::{Backend, Work};
 use warren_testkit::direct::{DOMAIN, SERVICE};
 use warren_xmpp::ns;
 
-use super::{MAX_FREQUENT_SEARCH_GROWTH, MAX_GROWTH};
+use super::{MAX_FREQUENT_SEARCH_GROWTH, MAX_GROWTH, MAX_LINEAR_GROWTH};
 use crate::direct::search::text;
 
 /// The sizes of the rooms follow 1/n², so the largest has 2,500 times the messages of the smallest.
@@ -88,7 +88,8 @@ impl Archive {
             ("page of present states", MAX_GROWTH, query(&present, "true", &middle, "<amends")),
             ("unread count of a few messages", MAX_GROWTH, unread(&self.near_head_id)),
             ("unread count of half a room", MAX_GROWTH, unread(&self.middle_id)),
-            ("search for a rare word", MAX_GROWTH, query("withtext", RARE_WORD, "<before/>", RARE_WORD)),
+            // Finding no further match takes one page of the index for each 4,096 entries.
+            ("search for a rare word", MAX_LINEAR_GROWTH, query("withtext", RARE_WORD, "<before/>", RARE_WORD)),
             ("search for a frequent word", MAX_GROWTH, query("withtext", FREQUENT_WORDS[0], "<before/>", "<forwarded")),
             (
                 "search for three frequent words",
