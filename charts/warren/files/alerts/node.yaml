@@ -443,7 +443,7 @@ groups:
     for: 5m
     labels: {severity: warning}
     annotations:
-      summary: A rebuilt peer lacks earlier messages until an administrator releases them.
+      summary: A peer lacks recovered messages until an administrator releases them.
       runbook_url: docs/troubleshooting.md#historywithheld
 
   # ---- Certificates ----

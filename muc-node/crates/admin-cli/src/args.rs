@@ -268,8 +268,7 @@ pub struct RecoverArgs {
     /// and standby always may. Can be repeated
     #[arg(long, value_name = "SITE")]
     pub trust: Vec<String>,
-    /// Name or room domain of a peer that has lost its store too, and may have all recovered messages of its rooms.
-    /// Can be repeated
+    /// Name or room domain of a peer that may have all recovered messages of its rooms. Can be repeated
     #[arg(long, value_name = "SITE")]
     pub release: Vec<String>,
     /// Room domain of a lost hub that a hub with another name replaces

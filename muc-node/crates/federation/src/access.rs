@@ -8,8 +8,10 @@
 //! an entry for a peer take one, so a sender that does not ask does not compile.
 //!
 //! - `corrections`: moves the start of a period when a loss of data has made the room forget it
+//! - `doubts`: withholds recovered entries until the room knows that start
 
 mod corrections;
+mod doubts;
 #[cfg(test)]
 mod tests;
 
@@ -21,10 +23,12 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_model::{Seq, UnixMs};
 
+use self::doubts::Doubt;
+
 /// The ended periods of one site. The shortest is forgotten first, and the site can no longer get its entries.
 const MAX_ENDED_PERIODS: usize = 8;
 /// Beyond this, the two oldest withdrawals are merged, together with the entries between them.
-pub const MAX_WITHDRAWALS: usize = 16;
+const MAX_WITHDRAWALS: usize = 16;
 
 /// What a site is to the room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -102,9 +106,9 @@ pub struct Period {
     /// See [`Access::record_join`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     joined_after: Option<Seq>,
-    /// After a loss, the hub or its standby has supplied `since`. The site's own evidence then counts for nothing.
+    /// Since this room's latest loss, its standby has stated `since`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub is_confirmed: bool,
+    is_confirmed: bool,
 }
 
 impl Period {
@@ -158,6 +162,8 @@ pub struct Access {
     /// In a copy: the position up to which it was a room of this site alone.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     local_through: Option<Seq>,
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    doubts: BTreeMap<Box<str>, Doubt>,
     #[serde(skip)]
     has_changed: bool,
 }
@@ -188,6 +194,7 @@ pub struct Reader<'access, 'peer> {
     present: Present,
     current: Option<Period>,
     ended: &'access [EndedPeriod],
+    is_doubted: bool,
 }
 
 impl<'peer> Reader<'_, 'peer> {
@@ -232,7 +239,14 @@ impl<'peer> Reader<'_, 'peer> {
         if self.role == Role::Mirror || entry.is_own || is_subject {
             return true;
         }
-        // 6. Otherwise, the entry must lie in one of the site's periods or, during the first, in the present join
+        // 6. After a loss, the room knows a site's periods only as far as its standby has confirmed them.
+        if is_recovered && current.is_confirmed {
+            return self.is_in_current_period(current, entry) || self.ended.iter().any(|period| period.contains(entry));
+        }
+        if is_recovered && self.is_doubted {
+            return false;
+        }
+        // 7. Otherwise, the entry must lie in one of the site's periods or, during the first, in the present join
         //    history.
         self.is_in_current_period(current, entry)
             || self.ended.iter().any(|period| period.contains(entry))
@@ -291,10 +305,6 @@ impl<'peer> Reader<'_, 'peer> {
         self.peer
     }
 
-    pub fn role(&self) -> Role {
-        self.role
-    }
-
     /// Whether the site can get any entry now.
     pub fn is_shared(&self) -> bool {
         self.current.is_some() || matches!(self.role, Role::Source | Role::Conversation)
@@ -322,7 +332,8 @@ impl Access {
     pub fn reader<'peer>(&self, peer: &'peer BareJid, role: Role, present: Present) -> Reader<'_, 'peer> {
         let site = peer.domain().as_str();
         let ended = self.ended.get(site).map_or(&[][..], Vec::as_slice);
-        Reader { access: self, peer, role, present, current: self.period(site), ended }
+        let is_doubted = matches!(role, Role::Downstream | Role::Visitor) && self.is_doubted(site);
+        Reader { access: self, peer, role, present, current: self.period(site), ended, is_doubted }
     }
 
     /// Starts a period for each site in `shared` that has none, and ends those of all other sites. The room must call this
@@ -353,8 +364,9 @@ impl Access {
     /// Ends a site's period with the entry at the position `last`.
     pub fn end_period(&mut self, site: &str, role: Role, last: Seq, now: UnixMs) {
         let Some(period) = self.current.remove(site) else { return };
-        // The time of a visitor's first join is unknown, so its period contains no time.
-        let since = if role == Role::Visitor { now } else { period.since() };
+        // A period contains no time if its start is in doubt, or is a visitor's first join.
+        let is_unknown = self.end_doubt(site) && role == Role::Downstream && !period.is_confirmed;
+        let since = if role == Role::Visitor || is_unknown { now } else { period.since() };
         let positions = period.after(role).unwrap_or(last).next()..last.next();
         let periods = self.ended.entry(site.into()).or_default();
         periods.push(EndedPeriod { positions, times: since..now });
@@ -404,11 +416,6 @@ impl Access {
 
     fn is_withdrawn_at(&self, seq: Seq) -> bool {
         self.withdrawals.iter().any(|(first, end)| *first <= seq && end.is_none_or(|end| seq < end))
-    }
-
-    /// The first position of each withdrawal of this copy, oldest first.
-    pub fn withdrawals(&self) -> impl Iterator<Item = Seq> {
-        self.withdrawals.iter().map(|(first, _)| *first)
     }
 
     /// `None` unless the room is shared with the site now.

@@ -338,7 +338,8 @@ impl<'a> Tally<'a> {
                 Reason::PeerLagging => "the peer is slow to acknowledge messages".to_owned(),
                 Reason::MessagesMissing => describe_gap(example.gap).to_owned(),
                 Reason::HistoryWithheld => {
-                    "neither site knows since when the peer may read the room, so it lacks earlier messages".to_owned()
+                    "this site has forgotten since when the peer may read the room, and withholds recovered messages"
+                        .to_owned()
                 }
                 Reason::RecoveryNeeded => {
                     format!(

@@ -140,7 +140,7 @@ async fn message_of_a_ship_that_returns_after_the_hub_s_recovery_reaches_every_s
 }
 
 #[tokio::test]
-async fn ship_that_was_offline_shows_and_pages_a_message_that_the_lost_hub_had_acknowledged() -> Result<()> {
+async fn released_ship_that_was_offline_shows_and_pages_a_message_that_the_lost_hub_had_acknowledged() -> Result<()> {
     let mut fleet = fleet_in_use().await;
     let service = PushService::start().await;
     allow_push_origin(&fleet.sites[TUG], &service.origin());
@@ -157,6 +157,8 @@ async fn ship_that_was_offline_shows_and_pages_a_message_that_the_lost_hub_had_a
     fleet.sites[HUB].ok("recover --trust ship.lit").await;
     expect_marked(&fleet.sites[HUB], "mayday").await;
     fleet.heal(HUB, TUG);
+    fleet.sites[HUB].wait_for_finding("status", "HistoryWithheld").await;
+    fleet.sites[HUB].ok("recover --trust ship.lit --release tug.lit").await;
     user.expect_body("#mayday").await?;
     let page = service.next().await.payload;
     assert!(page["text"] == "#mayday" && page["urgent"] == true, "{page}");

@@ -1,26 +1,11 @@
 //! Moves the start of a site's current period. A room that has lost its data, or has taken another room's place, starts
-//! each period too late. It learns the real start from the other one of a hub and its standby, or from the site's evidence.
+//! each period too late. It learns the real start from the other one of a hub and its standby.
 
 use warren_model::{Seq, UnixMs};
 
 use super::{Access, Period, Present};
 
-impl Period {
-    /// Whether the start is still the one that [`Access::update`] gave it, or a standby's.
-    pub fn has_own_start(self) -> bool {
-        self.history.is_some()
-    }
-}
-
 impl Access {
-    /// Lets a site have the recovered entries from the time `since` on.
-    pub fn backdate(&mut self, site: &str, since: UnixMs) {
-        if let Some(period) = self.current.get_mut(site).filter(|period| since < period.since()) {
-            period.since = Some(since);
-            self.has_changed = true;
-        }
-    }
-
     /// Extends a site's new period back to the position `loss`, at which the room has forgotten the site's members.
     /// A withdrawal since then was an error, because the site has had members all the time.
     pub fn undo_withdrawal(&mut self, site: &str, loss: Seq) {
@@ -28,27 +13,6 @@ impl Access {
             period.joined_after = period.joined_after.into_iter().chain([loss]).min();
             self.has_changed = true;
         }
-    }
-
-    /// Starts a site's period with a message that the site has proven to have. The proof says nothing about the time
-    /// after the end of a period, so it counts only for the first one.
-    pub fn accept_proof(&mut self, site: &str, seq: Seq, time: UnixMs) {
-        if !self.ended.contains_key(site) {
-            self.inherit(site, Period { head: seq, last_at: time, ..Period::default() });
-            self.backdate(site, time);
-        }
-    }
-
-    /// Replaces the start of a site's period with the one that the hub or its standby has kept through this room's loss.
-    /// A later start follows a withdrawal. An equal one may only be this room's own, which the other has adopted.
-    ///
-    /// Returns whether the start has changed.
-    pub fn confirm(&mut self, site: &str, since: UnixMs) -> bool {
-        let Some(period) = self.current.get_mut(site).filter(|period| since != period.since()) else { return false };
-        period.since = Some(since);
-        period.is_confirmed = true;
-        self.has_changed = true;
-        true
     }
 
     /// On a standby: adopts the period of the hub, which starts at the time `since`. `before` is the position before the

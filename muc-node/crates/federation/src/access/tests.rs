@@ -126,22 +126,34 @@ fn visitor_gets_what_follows_its_first_join() {
 }
 
 #[test]
-fn join_or_proof_extends_the_first_period_but_never_into_a_withdrawal() {
-    let extensions: [fn(&mut Access); 2] = [
-        |access| access.record_join(SHIP, Role::Downstream, Seq(1)),
-        |access| access.accept_proof(SHIP, Seq(1), at(1)),
-    ];
-    for extend in extensions {
-        let mut room = Room::default();
-        room.share(10, true, Role::Downstream);
-        extend(&mut room.access);
-        assert_eq!(room.table(Role::Downstream, in_sequence), ".#########");
+fn join_extends_the_first_period_but_never_into_a_withdrawal() {
+    let mut room = Room::default();
+    room.share(10, true, Role::Downstream);
+    room.access.record_join(SHIP, Role::Downstream, Seq(1));
+    assert_eq!(room.table(Role::Downstream, in_sequence), ".#########");
 
-        let mut room = Room::with_withdrawal(Role::Downstream);
-        extend(&mut room.access);
-        assert_eq!(room.table(Role::Downstream, in_sequence), "..######......######");
-        assert_eq!(room.table(Role::Downstream, recovered), "..######......######");
-    }
+    let mut room = Room::with_withdrawal(Role::Downstream);
+    room.access.record_join(SHIP, Role::Downstream, Seq(1));
+    assert_eq!(room.table(Role::Downstream, in_sequence), "..######......######");
+    assert_eq!(room.table(Role::Downstream, recovered), "..######......######");
+}
+
+#[test]
+fn doubt_withholds_recovered_entries_until_a_confirmation_or_a_release() {
+    let mut room = Room::default();
+    room.share(4, true, Role::Downstream);
+    room.head = 10;
+    room.access.doubt(SHIP);
+    assert_eq!(room.table(Role::Downstream, in_sequence), "..########");
+    assert_eq!(room.table(Role::Downstream, recovered), "..........");
+    assert!(room.access.confirm(SHIP, at(10)));
+    assert_eq!(room.table(Role::Downstream, recovered), ".........#");
+    room.access.doubt(SHIP);
+    assert_eq!(room.table(Role::Downstream, recovered), "..........");
+    room.access.release(SHIP, false);
+    assert!(!room.access.confirm(SHIP, at(10)));
+    assert_eq!(room.table(Role::Downstream, recovered), "##########");
+    assert_eq!(room.table(Role::Downstream, in_sequence), "..########");
 }
 
 #[test]

@@ -176,15 +176,18 @@ impl Ledger {
         [self.received, self.previous].iter().find(|point| point.id == check.base).map(|point| point.through)
     }
 
+    /// Whether the peer's check follows one that this room has lost.
+    pub fn has_forgotten(&self, check: &Check) -> bool {
+        self.start_of(check).is_none() && check.base > self.received.id
+    }
+
     /// Records that the messages of the peer's check end at the position `through`.
     pub fn receive(&mut self, check: &Check, through: Seq, now: UnixMs) {
         let start = self.start_of(check);
-        if start.is_none() {
-            if check.base > self.received.id {
-                self.on_forgotten_check(self.received.id, now);
-            }
-            self.must_compare = true;
+        if self.has_forgotten(check) {
+            self.on_forgotten_check(self.received.id, now);
         }
+        self.must_compare |= start.is_none();
         self.previous = Checkpoint { id: check.base, through: start.unwrap_or(through) };
         self.received = Checkpoint { id: check.id, through };
     }

@@ -9,7 +9,7 @@ use super::group::{Group, Share, Span};
 use super::index::{Index, Unread};
 use super::signal::{MAX_KEYS, MAX_PARTS, Response};
 use super::survey::{Filter, Memo, Order, Survey};
-use crate::access::{Entry, Reader, Role};
+use crate::access::{Entry, Reader};
 
 /// A range is listed if it has no more entries than this, or if the peer lacks most of them.
 const MAX_LISTED_IF_SIMILAR: usize = 24;
@@ -117,12 +117,8 @@ impl<'access, 'peer> Readable<'access, 'peer> {
         Self { site: site_hash(reader.peer()), reader }
     }
 
-    pub fn role(&self) -> Role {
-        self.reader.role()
-    }
-
     /// Whether the peer has written the entries.
-    pub fn is_own(&self, group: &Group<'_>) -> Share {
+    fn is_own(&self, group: &Group<'_>) -> Share {
         group.is_from(self.site)
     }
 

@@ -5,7 +5,7 @@ use std::ops::{BitAnd, BitOr, Not};
 use serde::{Deserialize, Serialize};
 use warren_model::{LogKind, Seq};
 
-use super::entry::{Item, Point, Range};
+use super::entry::{Item, Point, Range, State};
 use crate::access::Arrival;
 
 /// How many entries of a [`Group`] meet a condition. For a single entry, it is never `Unknown`.
@@ -54,6 +54,7 @@ impl Not for Share {
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(super) struct Span {
     pub is_message: bool,
+    pub has_removed: bool,
     pub points: (Point, Point),
     pub positions: (Seq, Seq),
     pub arrivals: (Arrival, Arrival),
@@ -63,6 +64,7 @@ impl Span {
     pub(super) fn of(point: Point, item: &Item) -> Self {
         Self {
             is_message: item.kind == LogKind::Message,
+            has_removed: item.state != State::Intact,
             points: (point, point),
             positions: (item.seq, item.seq),
             arrivals: (item.arrival, item.arrival),
@@ -79,6 +81,7 @@ impl Span {
         fn widen<T: Ord + Copy>(bounds: &mut (T, T), other: (T, T)) {
             *bounds = (bounds.0.min(other.0), bounds.1.max(other.1));
         }
+        self.has_removed |= other.has_removed;
         widen(&mut self.points, other.points);
         widen(&mut self.positions, other.positions);
         widen(&mut self.arrivals, other.arrivals);
@@ -106,6 +109,11 @@ impl<'a> Group<'a> {
         matches!(self.span.arrivals.0, Arrival::Recovered(_)).into()
     }
 
+    /// Whether the entries were retracted, moderated or erased.
+    pub fn is_removed(&self) -> Share {
+        verdict(self.span.has_removed && self.span.positions.0 == self.span.positions.1, self.span.has_removed)
+    }
+
     pub fn is_from(&self, site: u64) -> Share {
         verdict(self.sites == [site], self.sites.contains(&site))
     }
@@ -130,12 +138,6 @@ impl<'a> Group<'a> {
     pub fn is_in_any(&self, ranges: &[Range]) -> Share {
         let candidate = ranges.get(ranges.partition_point(|range| range.1 <= self.span.points.0));
         candidate.map_or(Share::None, |range| self.is_in(*range))
-    }
-
-    /// For a condition that only the entry itself can decide.
-    pub fn has_point(&self, is_met: impl FnOnce(Point) -> bool) -> Share {
-        let (first, last) = self.span.points;
-        if first == last { is_met(first).into() } else { Share::Unknown }
     }
 }
 

@@ -57,9 +57,6 @@ pub enum Request {
         /// Like `count`, it covers only the sender's entries that the source may have.
         digest: u64,
         count: usize,
-        /// Only in the first request: evidence of the sender's oldest messages.
-        #[serde(default, skip_serializing_if = "Option::is_none")]
-        proofs: Option<Vec<u64>>,
         /// The source should no longer wait for the peering.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         no_wait: bool,
@@ -69,12 +66,6 @@ pub enum Request {
         /// The sender's retention would delete the older messages, so the source leaves them out.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         keep: Option<Keep>,
-        /// The sender has lost data, so it may have been admitted before its oldest message.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        lost: bool,
-        /// The periods in which the room was withdrawn from the sender. A loss can make the source forget them.
-        #[serde(default, skip_serializing_if = "Vec::is_empty")]
-        withdrawn: Vec<Range>,
     },
     Fetch(Points<Detail>),
     /// Asks a hub or its standby since when each site may read the room.
@@ -275,6 +266,17 @@ impl Archived {
             files: Vec::new(),
             ..self
         }
+    }
+
+    /// A tombstone without its author, for a site that may only apply it to its own copy of the entry.
+    pub fn into_removal(mut self) -> Option<Self> {
+        let xml = std::mem::take(&mut self.xml);
+        (self.state != State::Intact).then(|| Self { xml, ..self.without_content() })
+    }
+
+    /// Whether this is a result of [`Self::into_removal`] that lacks something of the tombstone.
+    pub fn is_only_removal(&self) -> bool {
+        self.state == State::Removed && self.nick.is_empty()
     }
 
     pub fn kind(&self) -> LogKind {

@@ -35,6 +35,10 @@ impl<'a> Permits<'a> {
     }
 
     pub(super) fn for_row<'b>(self, peer: &'b BareJid, logged: &'b DecodedRow) -> Option<Permit<'b, DecodedRow>> {
+        self.reader(peer).permit(self.entry_of(peer, logged), logged)
+    }
+
+    pub(super) fn entry_of(self, peer: &BareJid, logged: &DecodedRow) -> Entry {
         let row = &logged.row;
         let arrival = if logged.is_recovered() {
             Arrival::Recovered(row.sent_at)
@@ -45,7 +49,7 @@ impl<'a> Permits<'a> {
         };
         let origin = if let Payload::Message(message) = &logged.payload { message.origin.as_ref() } else { None };
         let is_own = origin.is_some_and(|origin| origin.domain() == peer.domain());
-        self.reader(peer).permit(Entry { seq: row.seq, arrival, is_own }, logged)
+        Entry { seq: row.seq, arrival, is_own }
     }
 
     /// For an entry of which the room knows only the position. The sender must ask again when it has read the row.
@@ -54,6 +58,16 @@ impl<'a> Permits<'a> {
     }
 
     pub(super) fn for_file<'b>(self, peer: &'b BareJid, file: &'b FileRow) -> Option<Permit<'b, FileRow>> {
+        self.reader(peer).permit(self.entry_of_file(peer, file)?, file)
+    }
+
+    /// For a file that `peer` has named. No doubt withholds it, because the peer has its random id from its message.
+    pub(super) fn for_named_file<'b>(self, peer: &'b BareJid, file: &'b FileRow) -> Option<Permit<'b, FileRow>> {
+        let reader = self.reader(peer);
+        reader.if_released(false).unwrap_or(reader).permit(self.entry_of_file(peer, file)?, file)
+    }
+
+    fn entry_of_file(self, peer: &BareJid, file: &FileRow) -> Option<Entry> {
         let (seq, sent_at) = file.seq.zip(file.sent_at)?;
         let arrival = if self.log.order().anchor_of(seq) != seq {
             Arrival::Recovered(sent_at)
@@ -62,7 +76,7 @@ impl<'a> Permits<'a> {
         } else {
             Arrival::InSequence
         };
-        self.reader(peer).permit(Entry { seq, arrival, is_own: file.source.as_ref() == Some(peer) }, file)
+        Some(Entry { seq, arrival, is_own: file.source.as_ref() == Some(peer) })
     }
 
     /// Whether this room is on a standby, and `room` on its hub.

@@ -11,14 +11,6 @@ use warren_model::{Epoch, Seq, UnixMs};
 
 use crate::state::{Outbox, RoomInfo, RoomLog};
 
-/// The state of the recovered messages that a site may have had, after both have forgotten when its period began.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-enum Doubt {
-    /// The site first asked for them at this time.
-    Withheld(UnixMs),
-    Released,
-}
-
 /// Where the audit begins. Before that, the room has not stored its refusals, nor every time in which it was not shared.
 #[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(super) struct AuditStart {
@@ -36,7 +28,6 @@ pub(super) enum Located {
 }
 
 #[derive(Debug, Default, Serialize, Deserialize)]
-#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(super) struct Lineage {
     #[serde(flatten)]
     pub access: Access,
@@ -46,11 +37,9 @@ pub(super) struct Lineage {
     /// Set by a migration: the periods have not ended when a site lost its last member.
     #[serde(default)]
     ignores_members: bool,
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    doubts: BTreeMap<Box<str>, Doubt>,
-    /// An administrator's recovery has included this room. A copy that was deleted on purpose also forgets its periods.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    was_recovered: bool,
+    /// The latest recovery that has included this room.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    recovery: Option<Box<str>>,
     /// The hubs of this site that have taken part, each with whether it has stopped being a peer.
     #[serde(default)]
     hubs: BTreeMap<Box<str>, bool>,
@@ -85,9 +74,13 @@ impl Lineage {
         self.update_hubs(shared, info.site());
         let gone = self.access.periods().filter(|(site, _)| self.hubs.get(*site) == Some(&true));
         self.departed = gone.map(|(_, period)| period).chain(self.departed).min_by_key(|period| period.head);
-        self.doubts.retain(|site, _| shared.contains(site));
         self.has_ended_period |= self.access.periods().any(|(site, _)| !shared.contains(site));
+        let new: Vec<_> = shared.iter().filter(|site| self.access.period(site).is_none()).cloned().collect();
         self.access.update(shared, present, role_of);
+        // The recovery may have brought back the site's members.
+        if self.is_recovering(info) {
+            self.doubt_periods(&new, info, false);
+        }
         let shares = info.shares();
         self.access.update_source(!shares.is_copy() || shares.source().is_some(), present.head);
     }
@@ -114,44 +107,42 @@ impl Lineage {
         std::mem::take(&mut self.ignores_members)
     }
 
-    /// See [`Access::confirm`].
-    pub(super) fn confirm(&mut self, site: &str, since: UnixMs) {
-        if self.access.confirm(site, since) {
-            self.doubts.remove(site);
+    /// Called when a peer reveals that the store has lost data. An open recovery has already allowed for that.
+    pub(super) fn on_loss(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
+        if !self.is_recovering(info) {
+            self.doubt_all_periods(info, false, outbox);
         }
     }
 
-    /// Records that the room withholds recovered messages from a site only because neither knows when its period began.
-    pub(super) fn withhold(&mut self, site: &str, now: UnixMs) {
-        if self.was_recovered && !self.doubts.contains_key(site) {
-            self.doubts.insert(site.into(), Doubt::Withheld(now));
+    /// Called whenever the site's recovery includes this room.
+    pub(super) fn on_recovery(&mut self, info: &RoomInfo, is_promoted: bool, outbox: &mut Outbox) {
+        if !self.is_recovering(info) {
+            self.recovery = info.site().recovery.as_ref().map(|recovery| recovery.id.clone());
             self.has_changed = true;
+            self.doubt_all_periods(info, is_promoted, outbox);
         }
     }
 
-    pub(super) fn withheld_at(&self, peer: &BareJid) -> Option<UnixMs> {
-        match self.doubts.get(peer.domain().as_str())? {
-            Doubt::Withheld(at) => Some(*at),
-            Doubt::Released => None,
+    fn is_recovering(&self, info: &RoomInfo) -> bool {
+        info.site().recovery.as_ref().is_some_and(|open| Some(&open.id) == self.recovery.as_ref())
+    }
+
+    fn doubt_all_periods(&mut self, info: &RoomInfo, is_promoted: bool, outbox: &mut Outbox) {
+        let sites: Vec<_> = self.access.periods().map(|(site, _)| site.into()).collect();
+        self.doubt_periods(&sites, info, is_promoted);
+        self.save_changes(info, outbox);
+    }
+
+    fn doubt_periods(&mut self, sites: &[Box<str>], info: &RoomInfo, is_promoted: bool) {
+        let released = info.site().recovery.as_ref().map(|recovery| &recovery.released);
+        // A standby has the periods from its hub's offer.
+        for site in sites.iter().filter(|_| info.primary().is_none()) {
+            if released.is_some_and(|released| released.contains(site)) {
+                self.access.release(site, is_promoted);
+            } else {
+                self.access.doubt(site);
+            }
         }
-    }
-
-    /// Records the administrator's decision that the sites `released` may have the recovered messages from
-    /// before their periods.
-    pub(super) fn on_recovery(&mut self, released: &BTreeSet<Box<str>>) {
-        for site in released.iter().filter(|site| self.access.period(site).is_some()) {
-            self.doubts.insert(site.clone(), Doubt::Released);
-        }
-        self.was_recovered = true;
-        self.has_changed = true;
-    }
-
-    pub(super) fn was_recovered(&self) -> bool {
-        self.was_recovered
-    }
-
-    pub(super) fn is_released(&self, site: &str) -> bool {
-        self.doubts.get(site) == Some(&Doubt::Released)
     }
 
     fn update_hubs(&mut self, permitted: &BTreeSet<Box<str>>, site: &Site) {

@@ -14,7 +14,6 @@
 //! - `deletions`: what the room has deleted on purpose, and so neither fetches nor misses
 //! - `lookup`, `accept`: find out what the log has of a fetched page, and log the entries that the room admits
 //! - `serve`: the source's side
-//! - `evidence`: since when a site was permitted, after the source has lost its data
 //! - `announce`: tells the occupants and the other peers
 //! - `ids`: recognises the ids of recovered messages later
 //! - `maintenance`: the join history and the expiry of recovered messages
@@ -23,7 +22,6 @@ mod accept;
 mod announce;
 mod audit;
 mod deletions;
-mod evidence;
 mod holes;
 mod ids;
 mod index;
@@ -40,7 +38,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use jid::{BareJid, Jid};
-use warren_federation::archive::{self, Key, Piece, Response, Signal};
+use warren_federation::archive::{self, Key, Piece, Readable, Response, Signal};
 use warren_federation::{ReadId, Record};
 use warren_model::gcra::Gcra;
 use warren_model::query::Trimmed;
@@ -192,6 +190,11 @@ impl Repair<'_> {
     /// Whether a peering connects the two rooms, or a chain of peerings between equal sites.
     fn is_connected_to(&self, peer: &BareJid) -> bool {
         self.room.federation.is_up(peer) || self.topology().is_reached_through_equal_site(peer)
+    }
+
+    /// The part of the index that `peer` may have.
+    fn readable_by<'peer>(&self, peer: &'peer BareJid) -> Readable<'_, 'peer> {
+        Readable::new(self.room.permits().reader(peer))
     }
 
     /// Returns true if the stanza belongs to a repair, and needs no further handling.

@@ -90,7 +90,7 @@ fn further_source_without_news_costs_one_request() {
 }
 
 #[test]
-fn message_that_only_one_ship_has_reaches_the_other() {
+fn message_that_only_one_ship_has_reaches_the_other_after_its_release() {
     let mut fleet = Fleet::new();
     fleet.chat(&[HUB], 2);
     fleet.sites.offline.insert(TUG);
@@ -100,7 +100,11 @@ fn message_that_only_one_ship_has_reaches_the_other() {
     fleet.restart(HUB);
     fleet.sites.offline.clear();
     fleet.restart(TUG);
+    assert_eq!(fleet.archive(TUG), fleet.said[..2]);
+    assert_eq!([SHIP, TUG].map(|ship| fleet.status(HUB, ship).withheld_at.is_some()), [false, true]);
+    fleet.release(TUG);
     assert_eq!(fleet.archive(TUG), fleet.said);
+    assert_eq!(fleet.status(HUB, TUG).withheld_at, None);
 }
 
 #[test]
@@ -256,7 +260,23 @@ fn site_gets_nothing_from_before_its_admission_even_from_a_rebuilt_hub() {
     assert_eq!(fleet.archive(TUG), permitted);
     fleet.rebuild(TUG);
     fleet.recover(TUG, HUB);
-    assert_eq!(fleet.archive(TUG), permitted);
+    assert_eq!(fleet.archive(TUG), ["tug.lit-13", "tug.lit-15", "tug.lit-17", "tug.lit-19"]);
+    assert!(fleet.status(HUB, TUG).withheld_at.is_some());
+}
+
+#[test]
+fn rebuilt_hub_does_not_name_the_author_of_a_removed_message_that_it_withholds() {
+    let mut fleet = Fleet::new();
+    fleet.sites.offline.insert(TUG);
+    let id = fleet.say(SHIP, "rude");
+    fleet.moderate(HUB, &id);
+    fleet.rebuild(HUB);
+    fleet.recover(HUB, SHIP);
+    fleet.sites.offline.clear();
+    fleet.restart(TUG);
+    assert!(fleet.status(HUB, TUG).withheld_at.is_some());
+    let log = fleet.sites.rooms[TUG].log();
+    assert_eq!(log.iter().find(|row| row.id.as_deref() == Some(&*id)).map(|row| &row.nick), None);
 }
 
 #[test]

@@ -58,10 +58,7 @@ pub struct Fleet {
     /// The site from which the room was withdrawn.
     pub outsider: Option<usize>,
     is_withdrawn: bool,
-    pub restores: BTreeSet<usize>,
     pub wrong_clocks: BTreeSet<usize>,
-    /// The sites that an administrator has released.
-    pub released: BTreeSet<Box<str>>,
     pub deliberate: Deliberate,
     pub equal: Equal,
     pub alerts: Alerts,
@@ -92,9 +89,7 @@ impl Fleet {
             rebuilt: BTreeSet::new(),
             outsider: None,
             is_withdrawn: false,
-            restores: BTreeSet::new(),
             wrong_clocks: BTreeSet::new(),
-            released: BTreeSet::new(),
             deliberate: Deliberate::default(),
             equal: Equal::default(),
             alerts: Alerts::default(),
@@ -231,7 +226,6 @@ impl Fleet {
                 self.alerts.on_backup(site);
             }
             Step::Restore(site) => {
-                self.restores.insert(site);
                 self.replace_store(site, Some(self.backups[site].clone()));
             }
             Step::Rebuild(site) => {
@@ -330,16 +324,18 @@ impl Fleet {
         self.recoveries += 1;
         self.rebuilt.remove(&site);
         let trust = self.peers_of(site).filter(|_| trusts_all).map(|other| domain(other).into()).collect();
-        let release = self.withheld_from(site);
-        self.released.extend(release.iter().cloned());
+        let release = self.withheld_from(site).into_iter().filter(|other| self.outsider != Some(*other));
+        let release = release.map(|other| domain(other).into()).collect();
         let request = RecoveryRequest { id: self.recoveries.to_string().into(), trust, release, former_hub: None };
         self.network.admin(site, Command::Recover(request)).unwrap();
     }
 
     /// The sites that the problem `HistoryWithheld` names.
-    pub fn withheld_from(&self, site: usize) -> BTreeSet<Box<str>> {
+    pub fn withheld_from(&self, site: usize) -> BTreeSet<usize> {
         let peerings = self.network.sites[site].nodes().flat_map(warren_node::Node::peerings);
-        peerings.filter(|it| it.archive.withheld_at.is_some()).map(|it| it.peer.domain().as_str().into()).collect()
+        let withheld: Vec<_> = peerings.filter(|it| it.archive.withheld_at.is_some()).map(|it| it.peer).collect();
+        let is_named = |other: &usize| withheld.iter().any(|peer| peer.domain().as_str() == domain(*other));
+        self.peers_of(site).filter(is_named).collect()
     }
 
     /// The administrator stops waiting for absent sites, but accepts no loss that more trust would avoid.
@@ -425,13 +421,6 @@ impl Fleet {
             _ => None,
         };
         rows.filter_map(|row| Some((row.sent_at, decode(row.payload)?))).collect()
-    }
-
-    /// The times with which the sites have logged a message.
-    pub fn times_of(&mut self, number: usize) -> BTreeSet<UnixMs> {
-        let sites = 0..self.shape.sites();
-        let messages = sites.flat_map(|site| self.messages(site));
-        messages.filter(|(_, message)| number_of(message.id.as_deref()) == Some(number)).map(|(time, _)| time).collect()
     }
 
     /// The users' messages in a site's log, each with its number.

@@ -12,7 +12,7 @@ use warren_testkit::memory::to_xml;
 
 use super::fleet::{FIRST_GREETING, Fleet, SECRETS, number_of};
 use super::plan::{Shape, Step};
-use crate::federation::world::{domain, user};
+use crate::federation::world::user;
 
 /// Includes the delay of the audit after a sync.
 const ROUND_SECONDS: u64 = 360;
@@ -33,12 +33,8 @@ pub struct Failure {
 pub enum Excuse {
     /// Each site that had a message has lost it.
     LostEverywhere,
-    /// A site has messages of a withdrawal, because the administrator has released it.
-    Released,
-    /// The same, because the site has lost its data, and its source has a backup from before the withdrawal.
-    WithdrawalForgotten,
-    /// The site's source has lost its data, and a wrong clock has moved messages into the withdrawal or out of it.
-    WrongClock,
+    /// A site lacks a message that its source reports as withheld, and that no administrator may release.
+    Withheld,
     /// A rebuilt site lacks messages from before a withdrawal, because its rebuilt source knows only the latest admission.
     EarlierAdmission,
     /// A site lacks a message from around a withdrawal or a destruction, which the oracle cannot place exactly.
@@ -54,12 +50,8 @@ impl Excuse {
     pub fn ceiling_percent(self) -> u64 {
         match self {
             Self::LostEverywhere | Self::Unshared => 20,
-            Self::Released
-            | Self::WithdrawalForgotten
-            | Self::WrongClock
-            | Self::EarlierAdmission
-            | Self::Expired
-            | Self::TrimmedOnRoute => 1,
+            Self::Withheld => 5,
+            Self::EarlierAdmission | Self::Expired | Self::TrimmedOnRoute => 1,
         }
     }
 }
@@ -102,7 +94,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         fleet.network.clear_traffic();
         fleet.wait(60);
         let advised: Vec<_> = sites.clone().filter(|site| is_recovery_advised(fleet, *site)).collect();
-        check_secrets(fleet, &mut excuses)?;
+        check_secrets(fleet)?;
         fleet.check_deliberate()?;
         if fleet.shape.is_equal() {
             fleet.check_no_alarm()?;
@@ -169,7 +161,7 @@ fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
         || node.has_detected_loss()
         || node.lacks_messages()
         || is_incomplete
-        || !fleet.withheld_from(site).is_empty()
+        || fleet.withheld_from(site).into_iter().any(|other| fleet.outsider != Some(other))
 }
 
 /// The problem `RecoveryIncomplete` for a site that had not finished when the recovery ended.
@@ -178,38 +170,19 @@ fn was_cut_short(fleet: &Fleet, site: usize) -> bool {
     record.is_some_and(|record| record.sources.values().any(|source| !source.state.is_final()))
 }
 
-fn may_be_misdated(fleet: &Fleet, site: usize) -> bool {
-    !fleet.wrong_clocks.is_empty() && fleet.peers_of(site).any(|source| fleet.losses.contains(&source))
-}
-
-/// Whether the sites disagree on a message's time, or it precedes the messages of the withdrawal.
-fn is_misdated(fleet: &mut Fleet, number: usize) -> bool {
-    let times = fleet.times_of(number);
-    times.len() > 1 || times.first() < fleet.times_of(SECRETS[1]).last()
-}
-
-fn check_secrets(fleet: &mut Fleet, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
+fn check_secrets(fleet: &mut Fleet) -> Result<(), Failure> {
     let Some(site) = fleet.outsider else { return Ok(()) };
-    let Some((number, _)) = fleet.stored(site).into_iter().find(|(number, _)| SECRETS.contains(number)) else {
-        return Ok(());
-    };
-    let excuse = if fleet.released.contains(domain(site).as_str()) {
-        Excuse::Released
-    } else if fleet.losses.contains(&site) && fleet.peers_of(site).any(|source| fleet.restores.contains(&source)) {
-        Excuse::WithdrawalForgotten
-    } else if may_be_misdated(fleet, site) {
-        Excuse::WrongClock
-    } else {
-        return fail("message leaked", format!("m{number} on site {site}"));
-    };
-    excuses.insert(excuse);
-    Ok(())
+    match fleet.stored(site).into_iter().find(|(number, _)| SECRETS.contains(number)) {
+        Some((number, _)) => fail("message leaked", format!("m{number} on site {site}")),
+        None => Ok(()),
+    }
 }
 
 fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
     let stored = fleet.stored(site);
     let remaining = self::kept(fleet);
     let is_outsider = fleet.outsider == Some(site);
+    let is_withheld = is_outsider && fleet.peers_of(site).any(|source| fleet.withheld_from(source).contains(&site));
     let has_forgotten_withdrawal = is_outsider && fleet.losses.contains(&site) && fleet.losses.len() > 1;
     for number in kept.messages.iter().filter(|number| !is_outsider || !SECRETS.contains(number)) {
         let details = format!("m{number} on site {site}");
@@ -237,11 +210,11 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
             [] if is_message_trimmed => {
                 excuses.insert(Excuse::TrimmedOnRoute);
             }
+            [] if is_withheld => {
+                excuses.insert(Excuse::Withheld);
+            }
             [] if has_forgotten_withdrawal && (FIRST_GREETING..SECRETS[0]).contains(number) => {
                 excuses.insert(Excuse::EarlierAdmission);
-            }
-            [] if is_outsider && may_be_misdated(fleet, site) && is_misdated(fleet, *number) => {
-                excuses.insert(Excuse::WrongClock);
             }
             [] => return fail("message missing", details),
             [(_, message)] if message.retracted.is_some() => {
@@ -253,6 +226,9 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
             [_] if fleet.deliberate.is_doubtful(*number) && (must_be_removed || kept.files.contains(number)) => {}
             [_] if must_be_removed && is_removal_trimmed => {
                 excuses.insert(Excuse::TrimmedOnRoute);
+            }
+            [_] if must_be_removed && is_withheld => {
+                excuses.insert(Excuse::Withheld);
             }
             [_] if must_be_removed => return fail("removal missing", details),
             [_] if kept.files.contains(number) && !has_file(fleet, site, *number) => {

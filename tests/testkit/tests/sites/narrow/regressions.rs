@@ -353,3 +353,8 @@ fn copy_that_has_missed_one_destruction_ends_with_the_next() {
 fn link_falls_silent_after_a_missed_destruction_and_a_withdrawal() {
     check(Standby, &[Cut(2, 0), Destroy, Interrupt(LastMember, 3000)]);
 }
+
+#[test]
+fn rebuilt_hub_withholds_a_withdrawal_that_its_rebuilt_ship_has_forgotten_too() {
+    check(Star, &[Withdraw, Rebuild(0), Rebuild(2), Wait(334), Say(0, 3), Isolate(0)]);
+}

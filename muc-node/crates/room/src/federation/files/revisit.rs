@@ -211,7 +211,9 @@ impl PeerFeature<'_, Transfers> {
     /// A downstream room may restart only a failed transfer, as its users can.
     pub(super) fn finish_late_ready(&mut self, peer: &BareJid, file: FileRow) {
         if self.policy().is_uplink_candidate(peer)
-            || file.state == FileState::Unavailable && self.may_obtain(peer, &file)
+            || file.state == FileState::Unavailable
+                && self.exchanges_files_with(peer)
+                && self.permits().for_named_file(peer, &file).is_some()
         {
             self.revisit(file);
         }

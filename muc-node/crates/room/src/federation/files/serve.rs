@@ -90,7 +90,7 @@ impl PeerFeature<'_, Transfers> {
     ) {
         let (peer, lane) = key;
         let file = file.filter(|_| self.exchanges_files_with(peer));
-        let permit = file.as_ref().and_then(|file| self.permits().for_file(peer, file));
+        let permit = file.as_ref().and_then(|file| self.permits().for_named_file(peer, file));
         let file = permit.as_ref().map(Permit::item);
         let is_from_primary = self.topology().is_primary(peer);
         let requester = self.state.requesters.get_mut(key);

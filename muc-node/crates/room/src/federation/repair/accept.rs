@@ -58,7 +58,8 @@ impl Repair<'_> {
             if entry.time < session.fetches_from || !pull.is_called() && self.has_refused(source, (entry.time, key)) {
                 continue;
             }
-            if self.has_alias_of(source, &entry)
+            if entry.is_only_removal()
+                || self.has_alias_of(source, &entry)
                 || injected(self.room.hooks.faults().own_messages_not_recovered) && entry.by == *self.room.info.jid()
             {
                 continue;
@@ -323,10 +324,14 @@ impl Repair<'_> {
         let Payload::Message(old) = &logged.payload else { return };
         let info = &self.room.info;
         let by = old.origin.as_ref().unwrap_or(info.jid());
-        let is_moderated = entry.state == State::Removed && Tombstone::parse(&entry.xml).moderation.is_some();
+        let speaks_for_author =
+            self.is_trusted_source(source) || self.topology().source_speaks_for(source, by, logged.row.jid.as_ref());
+        // A relaying source may moderate any message, so its other tombstones count as moderations.
+        let is_moderated =
+            entry.state == State::Removed && (!speaks_for_author || Tombstone::parse(&entry.xml).moderation.is_some());
         let policy = is_moderated.then(|| info.remote_policy(source).moderation);
         let is_subject = self.room.log.is_current_subject(logged);
-        if !self.is_trusted_source(source) && !self.topology().source_speaks_for(source, by, logged.row.jid.as_ref())
+        if !(speaks_for_author || is_moderated && self.topology().is_relaying_source(source))
             || injected(self.room.hooks.faults().removals_not_recovered)
             || super::index::state_of(logged, old) >= entry.state
             || policy == Some(RemoteModeration::Ignore)

@@ -166,7 +166,7 @@ impl Repairs {
             missing.is_some() && self.pulls.iter().any(|(source, pull)| pull.session.is_some() && state.is_up(source));
         let status = ArchiveStatus {
             missing: if is_searching { 0 } else { missing.unwrap_or(0) },
-            withheld_at: state.lineage.withheld_at(peer),
+            withheld_at: state.lineage.access.withheld_at(peer.domain().as_str()),
             is_running: is_searching || pull.is_some_and(Pull::is_busy),
             ..ArchiveStatus::default()
         };
@@ -275,6 +275,7 @@ impl Repair<'_> {
 
     /// Called when a peer has named an entry that a restore has removed from the log.
     pub(in crate::federation) fn audit_after_restore(&mut self) {
+        self.room.federation.lineage.on_loss(&self.room.info, &mut self.room.outbox);
         self.audit_after_loss(DELAY_AFTER_SYNC);
     }
 
@@ -495,6 +496,10 @@ impl Repair<'_> {
         if self.read_next_page(peer, Side::Received, &scan) {
             audit.incoming = Incoming::Scanning(check, scan);
             return;
+        }
+        // The peer's earlier checks may have been for a destroyed room.
+        if audit.ledger.has_forgotten(&check) && self.room.federation.lineage.destroyed_at.is_none() {
+            self.room.federation.lineage.on_loss(&self.room.info, &mut self.room.outbox);
         }
         audit.ledger.receive(&check, scan.end_of_match(), self.now.wall);
         audit.ledger.must_compare |= check.removals;

@@ -174,8 +174,8 @@ impl Repair<'_> {
             pull.missing = Missing::default();
             pull.want(Range::ALL);
             pull.save(&call.source, &mut self.room.outbox);
-            self.room.federation.lineage.on_recovery(&recovery.released);
-            self.room.federation.lineage.save_changes(&self.room.info, &mut self.room.outbox);
+            let is_promoted = self.topology().is_promoted();
+            self.room.federation.lineage.on_recovery(&self.room.info, is_promoted, &mut self.room.outbox);
             self.room.joins().invite_forgotten_peer(&call.source);
             self.room.files().verify_files();
         }
@@ -302,7 +302,11 @@ impl Repair<'_> {
             if range == Range::ALL {
                 pull.missing.recount();
             }
-            let wants_admissions = !is_audit && self.is_trusted_source(source) && self.policy().is_own_standby(source);
+            let access = &self.room.federation.lineage.access;
+            let wants_admissions = self.policy().is_own_standby(source)
+                && access
+                    .periods()
+                    .any(|(site, _)| site != source.domain().as_str() && access.awaits_confirmation(site));
             Session::new(range, is_audit, wants_admissions)
         });
         if let Gate::Closed(cause) = gate {

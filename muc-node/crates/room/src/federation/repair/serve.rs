@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::Restriction;
-use warren_federation::access::{MAX_WITHDRAWALS, Period, Permit};
+use warren_federation::access::Permit;
 use warren_federation::archive::{
-    Archived, Detail, Group, Keep, MAX_KEYS, Memo, Order, Point, Points, Range, Request, Response, Share, Signal,
-    State, Sum, Unread, describe_range, oldest_kept,
+    Archived, Detail, Group, Keep, MAX_KEYS, Memo, Order, Point, Points, Range, Readable, Request, Response, Share,
+    Signal, State, Sum, Unread, describe_range, oldest_kept,
 };
 use warren_model::fault::injected;
 use warren_model::gcra::Rate;
@@ -40,8 +40,6 @@ pub(super) struct Job {
     restriction: Option<Restriction>,
     page: Option<Page>,
     memo: Memo,
-    /// The peer's period before the request's proofs have moved it.
-    period: Option<Period>,
     /// When the peer was told to wait. The response follows as soon as the cause has ended.
     waiting_since: Option<Duration>,
 }
@@ -73,9 +71,8 @@ impl Repair<'_> {
         }
         // The reads for a long archive can outlast the peer's patience.
         let earlier = self.repairs().jobs.remove(&site).filter(|job| job.request == request && job.peer == *peer);
-        let (memo, period) = earlier.map_or_default(|job| (job.memo, job.period));
-        let job =
-            Job { peer: peer.clone(), number, request, restriction, page: None, memo, period, waiting_since: None };
+        let memo = earlier.map_or_default(|job| job.memo);
+        let job = Job { peer: peer.clone(), number, request, restriction, page: None, memo, waiting_since: None };
         self.repairs().jobs.insert(site, job);
     }
 
@@ -203,42 +200,60 @@ impl Repair<'_> {
     }
 
     fn compare_for(&mut self, job: &mut Job) -> Result<Response, Unread> {
-        let Job { peer, memo, period, request, .. } = job;
-        let Request::Compare { range, digest, count, proofs, audit, keep, lost, withdrawn, .. } = &*request else {
-            return Ok(Response::Equal);
-        };
-        *period = period.or_else(|| self.unconfirmed_period(peer));
-        if let Some((proofs, period)) = proofs.as_ref().zip(*period)
-            && self.unconfirmed_period(peer).is_some()
-        {
-            self.accept_archive_proofs(memo, peer, period, proofs, *lost)?;
-        }
-
+        let Job { peer, memo, request, .. } = job;
+        let Request::Compare { range, digest, count, audit, keep, .. } = *request else { return Ok(Response::Equal) };
         let index = self.archive_index();
-        let readable = self.readable_by(peer);
-        let is_readable_message = |group: &Group<'_>| group.is_message() & readable.share(group);
-        let kept_from = match *keep {
-            Some(Keep::Newest(max)) => {
-                let mut messages = index.survey(memo, ("messages", 0), &is_readable_message);
-                oldest_kept(&mut messages, usize::try_from(max).unwrap_or(usize::MAX))?
-            }
-            Some(Keep::From(point)) => Some(point),
-            None => None,
-        };
-        let kept = Range(kept_from.unwrap_or_default(), Range::ALL.1);
         let start = self.room.federation.lineage.audit_start.after;
-        let subject = self.room.log.subject().map_or(Seq(0), |subject| subject.row.seq);
-        let is_wanted = |group: &Group<'_>| {
-            let is_audited = Share::from(!*audit) | group.is_message() & group.is_after(start);
-            let is_kept = !group.is_message() | group.is_in(kept);
-            let is_subject = !group.is_message() & group.is_between(subject, subject);
-            let needs_period = group.is_recovered() & !is_subject & !readable.is_own(group);
-            let is_withdrawn = withdrawn.iter().take(MAX_WITHDRAWALS).map(|range| group.is_in(*range)).max();
-            is_audited & is_kept & !(needs_period & is_withdrawn.unwrap_or(Share::None)) & readable.share(group)
+        let first_kept = |memo: &mut Memo, name, readable: &Readable<'_, '_>| match keep {
+            Some(Keep::Newest(max)) => {
+                let is_counted = |group: &Group<'_>| group.is_message() & readable.share(group);
+                oldest_kept(&mut index.survey(memo, (name, 0), &is_counted), usize::try_from(max).unwrap_or(usize::MAX))
+            }
+            Some(Keep::From(point)) => Ok(Some(point)),
+            None => Ok(None),
         };
-        let is_upstream = self.policy().is_uplink_candidate(peer);
-        let mut wanted = index.survey(memo, ("wanted", 0), &is_wanted);
-        describe_range(&mut wanted, *range, Sum(*digest, *count), is_upstream, kept_from)
+        let is_asked = |group: &Group<'_>, kept_from: Option<Point>| {
+            let is_audited = Share::from(!audit) | group.is_message() & group.is_after(start);
+            is_audited & (!group.is_message() | group.is_in(Range(kept_from.unwrap_or_default(), Range::ALL.1)))
+        };
+        let readable = self.readable_by(peer);
+        let released = self.readable_if_released(peer);
+
+        // The peer may already have what the room withholds. Equal sums show that, and reveal nothing else.
+        let (mut is_equal, mut lacks_withheld) = (false, None);
+        if let Some(released) = &released {
+            let kept_from = first_kept(memo, "released", released)?;
+            let is_due = |group: &Group<'_>| is_asked(group, kept_from) & released.share(group);
+            let is_doubted = |group: &Group<'_>| group.is_message() & released.share(group) & !readable.share(group);
+            let is_withheld = |group: &Group<'_>| is_asked(group, kept_from) & is_doubted(group);
+            let withheld = index.survey(memo, ("withheld", 0), &is_withheld).sum(range)?.count();
+            is_equal = index.survey(memo, ("due", 0), &is_due).sum(range)?.digest() == digest;
+            if !is_equal && withheld > 0 {
+                lacks_withheld = Some(true);
+            } else if withheld == index.survey(memo, ("doubted", 0), &is_doubted).sum(Range::ALL)?.count() {
+                lacks_withheld = Some(false);
+            }
+        }
+        let response = if is_equal {
+            Response::Equal
+        } else {
+            let kept_from = first_kept(memo, "messages", &readable)?;
+            let is_wanted =
+                |group: &Group<'_>| is_asked(group, kept_from) & is_served(&readable, released.as_ref(), group);
+            let is_upstream = self.policy().is_uplink_candidate(peer);
+            let mut wanted = index.survey(memo, ("wanted", 0), &is_wanted);
+            describe_range(&mut wanted, range, Sum(digest, count), is_upstream, kept_from)?
+        };
+        if let Some(lacks_withheld) = lacks_withheld {
+            let lineage = &mut self.room.federation.lineage;
+            lineage.access.record_comparison(peer.domain().as_str(), lacks_withheld, self.now.wall);
+            lineage.save_changes(&self.room.info, &mut self.room.outbox);
+        }
+        Ok(response)
+    }
+
+    fn readable_if_released<'peer>(&self, peer: &'peer BareJid) -> Option<Readable<'_, 'peer>> {
+        self.room.permits().reader(peer).if_released(self.topology().is_promoted()).map(Readable::new)
     }
 
     fn plan_page(&self, job: &mut Job) -> Result<Page, Unread> {
@@ -247,7 +262,8 @@ impl Repair<'_> {
         let ranges = ranges_of(points);
         let Some(range) = ranges.iter().copied().reduce(|all, range| range.union(Some(all))) else { return Ok(page) };
         let readable = self.readable_by(&job.peer);
-        let is_wanted = |group: &Group<'_>| group.is_in_any(&ranges) & readable.share(group);
+        let released = self.readable_if_released(&job.peer);
+        let is_wanted = |group: &Group<'_>| group.is_in_any(&ranges) & is_served(&readable, released.as_ref(), group);
         let mut survey = self.archive_index().survey(&mut job.memo, ("fetched", 0), &is_wanted);
         // The log can have an entry more than once.
         let found = survey.find(range, Order::Oldest, 0, 8 * MAX_KEYS)?;
@@ -260,6 +276,7 @@ impl Repair<'_> {
     }
 
     pub(super) fn on_entries_read(&mut self, site: &str, rows: &[LogRow]) {
+        let is_promoted = self.topology().is_promoted();
         let info = &self.room.info;
         let permits = Permits { info, log: &self.room.log, state: &self.room.federation, now: self.now };
         let Some(Job { peer, page: Some(page), .. }) = self.room.peer_features.repairs.jobs.get_mut(site) else {
@@ -277,7 +294,12 @@ impl Repair<'_> {
             page.handled += 1;
             let Some(row) = row else { continue };
             let Some(logged) = DecodedRow::decode(row.clone()) else { continue };
-            let Some(mut entry) = permits.for_row(peer, &logged).and_then(|it| archived(info, &it)) else { continue };
+            let removal = || {
+                let released = permits.reader(peer).if_released(is_promoted)?;
+                archived(info, &released.permit(permits.entry_of(peer, &logged), &*logged)?)?.into_removal()
+            };
+            let whole = permits.for_row(peer, &logged).and_then(|permit| archived(info, &permit));
+            let Some(mut entry) = whole.or_else(removal) else { continue };
             if injected(self.room.hooks.faults().removed_text_served)
                 && let Some(Payload::Message(message)) = Payload::decode(&row.payload)
             {
@@ -295,6 +317,11 @@ impl Repair<'_> {
             }
         }
     }
+}
+
+/// A removal must reach a peer that has the entry, even while the room doubts that peer's period.
+fn is_served(readable: &Readable<'_, '_>, released: Option<&Readable<'_, '_>>, group: &Group<'_>) -> Share {
+    readable.share(group) | released.map_or(Share::None, |released| group.is_removed() & released.share(group))
 }
 
 /// An ascending range for each of the points that one request can name.

@@ -44,11 +44,8 @@ pub(super) struct Session {
     pub removals: VecDeque<(Seq, Archived)>,
     wants_admissions: bool,
     has_started: bool,
-    /// For the first request.
-    proofs: Option<Vec<u64>>,
     /// Before this time, the session only compares the states of the entries that the room has.
     pub fetches_from: UnixMs,
-    withdrawn: Vec<Range>,
     keep: Option<Keep>,
     responses: u64,
     entries: usize,
@@ -200,8 +197,6 @@ impl Repair<'_> {
         let is_message = |group: &Group<'_>| group.is_message();
         let mut messages = self.archive_index().survey(&mut session.memo, ("messages", 0), &is_message);
         let oldest = messages.first(older, Order::Oldest)?;
-        session.withdrawn = self.withdrawn_ranges(&mut session.memo)?;
-        session.proofs = Some(self.archive_proofs(&mut session.memo)?);
 
         session.has_started = true;
         session.ranges.push(Range(first.max((session.fetches_from, 0)), end));
@@ -246,17 +241,13 @@ impl Repair<'_> {
         let next = ranges.next_range(self.archive_index(), memo, since, [&is_compared, &is_readable], settled)?;
         let Some((range, shared)) = next else { return Ok(None) };
         session.shared = shared;
-        let proofs = session.proofs.take();
         Ok(Some(Request::Compare {
             range,
             digest: settled.expected(range, shared),
             count: shared.count(),
-            lost: proofs.is_some() && self.room.federation.lineage.was_recovered(),
-            proofs,
             no_wait: false,
             audit,
             keep: session.keep,
-            withdrawn: session.withdrawn.iter().copied().filter(|period| period.overlaps(range)).collect(),
         }))
     }
 
@@ -317,7 +308,12 @@ impl Repair<'_> {
                 self.accept_archive_page(source, pull, session, entries, &unwanted);
             }
             (Request::Admissions, Response::Admissions(sites)) => {
-                self.confirm_periods(sites.iter().map(|(site, since)| (&**site, *since)));
+                let lineage = &mut self.room.federation.lineage;
+                let confirmed = sites.iter().filter(|(site, since)| lineage.access.confirm(site, **since)).count();
+                lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
+                if confirmed > 0 && !pull.is_called() {
+                    self.announce_archive();
+                }
             }
             _ => return Err(MALFORMED.into()),
         }

@@ -172,8 +172,19 @@ impl Fleet {
         self.sites.set_site(at, Site { recovery: Some(recovery), ..room.room.site().clone() });
     }
 
+    /// Runs `recover --release` on the hub.
+    pub fn release(&mut self, ship: usize) {
+        let room = &self.sites.rooms[HUB];
+        let released = [service(ship).into()].into();
+        let recovery = Recovery { id: "2".into(), started: room.now.wall, released, ..Recovery::default() };
+        self.sites.set_site(HUB, Site { recovery: Some(recovery), ..room.room.site().clone() });
+        self.pull(HUB, ship);
+        self.sites.wait(10);
+    }
+
     pub fn call(&mut self, at: usize, source: usize) -> RoomProgress {
-        let call = Call { id: "1".into(), source: address(source).parse().unwrap(), details: Content::empty() };
+        let id = self.sites.rooms[at].room.site().recovery.as_ref().map_or("1".into(), |it| it.id.clone());
+        let call = Call { id, source: address(source).parse().unwrap(), details: Content::empty() };
         let effects = self.sites.act(at, |room| room.handle(Input::Stanza(call.to_stanza(room.room.jid()).into())));
         let progress = effects.iter().rev().find_map(|effect| match effect {
             Effect::Recovery(from, progress) if *from == call.source => Some(progress.clone()),

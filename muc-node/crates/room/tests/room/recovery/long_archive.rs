@@ -70,8 +70,7 @@ fn oldest_message_is_found_and_repaired_without_reading_the_archive() {
     fleet.delete(SHIP, &oldest);
     let rows = fleet.rows_read(|fleet| fleet.audit_now(HUB, SHIP));
     assert_eq!(fleet.status(SHIP, HUB).repaired, 1);
-    // The ship reads 536 messages for its proofs, which one block of the real size would hold.
-    assert!(rows < 750, "{rows}");
+    assert!(rows < 250, "{rows}");
     assert_eq!(fleet.filter(SHIP, "start", "2000-01-01T00:00:00Z")[..3], fleet.said[..3]);
 }
 

@@ -31,6 +31,17 @@ pub fn recover(fleet: &mut Fleet, site: usize, trust: &[usize], former_hub: Opti
     fleet.admin(site, Command::Recover(request)).unwrap();
 }
 
+/// Runs `recover --release` for the one site that `hub` reports as `HistoryWithheld`.
+#[track_caller]
+fn release(fleet: &mut Fleet, hub: usize, site: usize) {
+    let peerings = fleet.sites[hub].nodes().flat_map(Node::peerings);
+    let withheld = peerings.filter(|it| it.archive.withheld_at.is_some()).map(|it| it.peer.domain().as_str().into());
+    let request = RecoveryRequest { id: "release".into(), release: withheld.collect(), ..RecoveryRequest::default() };
+    assert_eq!(request.release, [domain(site).into()].into());
+    fleet.admin(hub, Command::Recover(request)).unwrap();
+    fleet.wait(120);
+}
+
 fn report(fleet: &Fleet, site: usize) -> String {
     format!("{:?}", fleet.sites[site].nodes().next().unwrap().recovery())
 }
@@ -286,6 +297,10 @@ fn users_room_delivers_what_the_lost_hub_had_acknowledged() {
             recover(&mut fleet, new_hub, &[], (new_hub != HUB).then_some(HUB));
             fleet.wait(120);
             assert_complete(&fleet, new_hub);
+            // The room's own site is upstream of the hub, and needs no release.
+            if reader == BOB && [HUB, SPARE].contains(&new_hub) {
+                release(&mut fleet, new_hub, BOB.0);
+            }
             for (site, room) in [(1, "plans"), (2, COPY)] {
                 assert_counts(&mut fleet, site, room, &[("at dawn", 1), ("stranded", 60), (">meanwhile", 1)]);
             }
@@ -296,7 +311,6 @@ fn users_room_delivers_what_the_lost_hub_had_acknowledged() {
 #[test]
 fn copy_that_was_just_deleted_and_shared_again_gets_what_the_lost_hub_had_acknowledged() {
     let mut fleet = fleet_with_shared_room();
-    // The hub keeps its copy, so that its successor gets the message with which the ship proves its access.
     fleet.invite(ANN, "plans", "ann@s0.lit");
     fleet.set_affiliation(ANN, "plans", "bob@s2.lit", "none");
     fleet.wait(10);
@@ -309,6 +323,7 @@ fn copy_that_was_just_deleted_and_shared_again_gets_what_the_lost_hub_had_acknow
     fleet.offline.remove(&BOB.0);
     recover(&mut fleet, SPARE, &[], Some(HUB));
     fleet.wait(120);
+    release(&mut fleet, SPARE, BOB.0);
     assert_counts(&mut fleet, BOB.0, COPY, &[("stranded", 60)]);
 }
 
