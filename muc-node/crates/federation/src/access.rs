@@ -28,7 +28,7 @@ use self::doubts::Doubt;
 /// The ended periods of one site. The shortest is forgotten first, and the site can no longer get its entries.
 const MAX_ENDED_PERIODS: usize = 8;
 /// Beyond this, the two oldest withdrawals are merged, together with the entries between them.
-const MAX_WITHDRAWALS: usize = 16;
+pub const MAX_WITHDRAWALS: usize = 16;
 
 /// What a site is to the room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -416,6 +416,11 @@ impl Access {
 
     fn is_withdrawn_at(&self, seq: Seq) -> bool {
         self.withdrawals.iter().any(|(first, end)| *first <= seq && end.is_none_or(|end| seq < end))
+    }
+
+    /// The first position of each withdrawal of this copy, oldest first.
+    pub fn withdrawals(&self) -> impl Iterator<Item = Seq> {
+        self.withdrawals.iter().map(|(first, _)| *first)
     }
 
     /// `None` unless the room is shared with the site now.

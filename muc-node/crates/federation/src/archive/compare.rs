@@ -118,7 +118,7 @@ impl<'access, 'peer> Readable<'access, 'peer> {
     }
 
     /// Whether the peer has written the entries.
-    fn is_own(&self, group: &Group<'_>) -> Share {
+    pub fn is_own(&self, group: &Group<'_>) -> Share {
         group.is_from(self.site)
     }
 

@@ -66,6 +66,9 @@ pub enum Request {
         /// The sender's retention would delete the older messages, so the source leaves them out.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         keep: Option<Keep>,
+        /// The periods in which the room was withdrawn from the sender. A loss can make the source forget them.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        withdrawn: Vec<Range>,
     },
     Fetch(Points<Detail>),
     /// Asks a hub or its standby since when each site may read the room.

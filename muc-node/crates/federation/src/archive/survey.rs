@@ -19,6 +19,7 @@ pub type Filter<'a> = &'a dyn Fn(&Group<'_>) -> Share;
 pub enum Order {
     Oldest,
     Newest,
+    FirstLogged,
 }
 
 impl Order {
@@ -27,6 +28,7 @@ impl Order {
         match self {
             Self::Oldest => (span.points.0.0.0, span.points.0.1),
             Self::Newest => (!span.points.1.0.0, !span.points.1.1),
+            Self::FirstLogged => (span.positions.0.0, 0),
         }
     }
 }
@@ -163,6 +165,7 @@ impl Survey<'_> {
             match order {
                 Order::Oldest => walk.found.extend(matching.take(limit)),
                 Order::Newest => walk.found.extend(matching.rev().take(limit)),
+                Order::FirstLogged => walk.found.extend(matching),
             }
             walk.found.sort_by_key(rank);
             walk.found.truncate(limit);

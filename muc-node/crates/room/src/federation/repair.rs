@@ -14,6 +14,7 @@
 //! - `deletions`: what the room has deleted on purpose, and so neither fetches nor misses
 //! - `lookup`, `accept`: find out what the log has of a fetched page, and log the entries that the room admits
 //! - `serve`: the source's side
+//! - `withdrawals`: what a copy asks its source to leave out
 //! - `announce`: tells the occupants and the other peers
 //! - `ids`: recognises the ids of recovered messages later
 //! - `maintenance`: the join history and the expiry of recovered messages
@@ -33,6 +34,7 @@ mod relayed;
 mod serve;
 mod session;
 mod tally;
+mod withdrawals;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -358,3 +358,8 @@ fn link_falls_silent_after_a_missed_destruction_and_a_withdrawal() {
 fn rebuilt_hub_withholds_a_withdrawal_that_its_rebuilt_ship_has_forgotten_too() {
     check(Star, &[Withdraw, Rebuild(0), Rebuild(2), Wait(334), Say(0, 3), Isolate(0)]);
 }
+
+#[test]
+fn ship_s_report_of_a_withdrawal_overrides_a_restored_standby() {
+    check(Standby, &[Withdraw, Rebuild(0), Restore(1)]);
+}

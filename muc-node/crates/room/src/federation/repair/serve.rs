@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::Restriction;
-use warren_federation::access::Permit;
+use warren_federation::access::{MAX_WITHDRAWALS, Permit};
 use warren_federation::archive::{
     Archived, Detail, Group, Keep, MAX_KEYS, Memo, Order, Point, Points, Range, Readable, Request, Response, Share,
     Signal, State, Sum, Unread, describe_range, oldest_kept,
@@ -201,7 +201,9 @@ impl Repair<'_> {
 
     fn compare_for(&mut self, job: &mut Job) -> Result<Response, Unread> {
         let Job { peer, memo, request, .. } = job;
-        let Request::Compare { range, digest, count, audit, keep, .. } = *request else { return Ok(Response::Equal) };
+        let Request::Compare { range, digest, count, audit, keep, ref withdrawn, .. } = *request else {
+            return Ok(Response::Equal);
+        };
         let index = self.archive_index();
         let start = self.room.federation.lineage.audit_start.after;
         let first_kept = |memo: &mut Memo, name, readable: &Readable<'_, '_>| match keep {
@@ -212,19 +214,28 @@ impl Repair<'_> {
             Some(Keep::From(point)) => Ok(Some(point)),
             None => Ok(None),
         };
-        let is_asked = |group: &Group<'_>, kept_from: Option<Point>| {
-            let is_audited = Share::from(!audit) | group.is_message() & group.is_after(start);
-            is_audited & (!group.is_message() | group.is_in(Range(kept_from.unwrap_or_default(), Range::ALL.1)))
-        };
         let readable = self.readable_by(peer);
         let released = self.readable_if_released(peer);
+        let subject = self.room.log.subject().map_or(Seq(0), |subject| subject.row.seq);
+        let is_withdrawn = |group: &Group<'_>| {
+            let is_subject = !group.is_message() & group.is_between(subject, subject);
+            let is_in_range = withdrawn.iter().take(MAX_WITHDRAWALS).map(|range| group.is_in(*range)).max();
+            group.is_recovered() & !is_subject & !readable.is_own(group) & is_in_range.unwrap_or(Share::None)
+        };
+        let is_asked = |group: &Group<'_>, kept_from: Option<Point>| {
+            let is_audited = Share::from(!audit) | group.is_message() & group.is_after(start);
+            let is_kept = !group.is_message() | group.is_in(Range(kept_from.unwrap_or_default(), Range::ALL.1));
+            is_audited & is_kept & !is_withdrawn(group)
+        };
 
         // The peer may already have what the room withholds. Equal sums show that, and reveal nothing else.
         let (mut is_equal, mut lacks_withheld) = (false, None);
         if let Some(released) = &released {
             let kept_from = first_kept(memo, "released", released)?;
             let is_due = |group: &Group<'_>| is_asked(group, kept_from) & released.share(group);
-            let is_doubted = |group: &Group<'_>| group.is_message() & released.share(group) & !readable.share(group);
+            let is_doubted = |group: &Group<'_>| {
+                group.is_message() & !is_withdrawn(group) & released.share(group) & !readable.share(group)
+            };
             let is_withheld = |group: &Group<'_>| is_asked(group, kept_from) & is_doubted(group);
             let withheld = index.survey(memo, ("withheld", 0), &is_withheld).sum(range)?.count();
             is_equal = index.survey(memo, ("due", 0), &is_due).sum(range)?.digest() == digest;

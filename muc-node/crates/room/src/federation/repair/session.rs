@@ -46,6 +46,7 @@ pub(super) struct Session {
     has_started: bool,
     /// Before this time, the session only compares the states of the entries that the room has.
     pub fetches_from: UnixMs,
+    withdrawn: Vec<Range>,
     keep: Option<Keep>,
     responses: u64,
     entries: usize,
@@ -197,6 +198,7 @@ impl Repair<'_> {
         let is_message = |group: &Group<'_>| group.is_message();
         let mut messages = self.archive_index().survey(&mut session.memo, ("messages", 0), &is_message);
         let oldest = messages.first(older, Order::Oldest)?;
+        session.withdrawn = self.withdrawn_ranges(&mut session.memo)?;
 
         session.has_started = true;
         session.ranges.push(Range(first.max((session.fetches_from, 0)), end));
@@ -248,6 +250,7 @@ impl Repair<'_> {
             no_wait: false,
             audit,
             keep: session.keep,
+            withdrawn: session.withdrawn.iter().copied().filter(|period| period.overlaps(range)).collect(),
         }))
     }
 
