@@ -58,7 +58,7 @@ impl Pacer {
 
 /// The queries and transactions by which a thread derives a table from the room logs.
 pub(crate) trait Deriving: Connection {
-    /// Runs a query in a transaction of its own.
+    /// Runs a query in a separate read transaction.
     fn read_alone(&mut self, statement: Statement<'_>) -> Result<Vec<Columns>, StoreError> {
         self.begin_read()?;
         let result = self.run(statement);

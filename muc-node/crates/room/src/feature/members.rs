@@ -36,8 +36,8 @@ pub(crate) struct MemberList {
     has_changed: bool,
     /// The local sessions that wait for the next change.
     watchers: BTreeSet<Jid>,
-    /// The local sessions that want typing notifications only while they are among the watchers. This is not stored,
-    /// because a room that has lost its watchers must send them to everybody.
+    /// The local sessions that want typing notifications only while they are among the watchers. Like `watchers`, this
+    /// is not stored, so a reloaded room sends typing notifications to every session.
     typing_on_watch: BTreeSet<Jid>,
     scans: Keyed<BareJid>,
 }

@@ -77,7 +77,7 @@ impl Lineage {
         self.has_ended_period |= self.access.periods().any(|(site, _)| !shared.contains(site));
         let new: Vec<_> = shared.iter().filter(|site| self.access.period(site).is_none()).cloned().collect();
         self.access.update(shared, present, role_of);
-        // The recovery may have brought back the site's members.
+        // A period that starts during a recovery may continue one that the room has forgotten.
         if self.is_recovering(info) {
             self.doubt_periods(&new, info, false);
         }

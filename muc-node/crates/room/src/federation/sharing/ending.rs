@@ -83,8 +83,8 @@ impl PeerFeature<'_, Offers> {
 }
 
 impl Sharing<'_> {
-    /// Ends a copy that has missed the destruction of its source, and hears from a later room at that address.
-    /// Returns whether it has. If that room has sent an offer, it repeats it, which then creates a new copy.
+    /// Ends a copy that has missed the destruction of its source, when a later room at that address sends an offer or a
+    /// withdrawal. Returns whether the copy has ended. That room repeats an offer, which then creates a new copy.
     pub(super) fn ends_for_successor(&mut self, peer: &BareJid, header: &Header) -> bool {
         let Some(source) = self.room.info.shares().active_source().filter(|it| it.room == *peer) else { return false };
         // A copy that is cut off may have followed a still earlier room, which was lost.
