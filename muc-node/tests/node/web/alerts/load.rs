@@ -97,27 +97,28 @@ async fn assert_memory_is_bounded(bodies: [(&str, u16); 8]) {
     }
 }
 
-#[tokio::test]
-async fn eight_large_bodies_of_small_values_take_less_than_100_megabytes() {
-    let bodies = [
-        (large_body(r#"{"text":"hi","unknown":["#, r#"{"a":1}"#, "]}"), 200),
-        (large_body(r#"{"text":"hi","#, r##""#":0"##, "}"), 200),
-        (large_body(r#"{"attachments":["#, r#"{"text":"a"}"#, "]}"), 413),
-        (large_body(r#"{"blocks":["#, "[[[0]]]", "]}"), 413),
-        (large_body(r#"{"alerts":[{"labels":{"#, r##""#":"""##, "}}]}"), 413),
-        (large_body(r#"{"text":""#, r"`\n<t:1>", r#""}"#), 413),
-        (large_body(r#"{"alerts":[{"labels":{},"annotations":{"summary":""#, "@a b ", r#""}}]}"#), 200),
-        (large_body("[", r#"{"a":1}"#, "]"), 413),
-    ];
-    assert_memory_is_bounded(bodies.each_ref().map(|(body, status)| (body.as_str(), *status))).await;
-}
-
+/// A large body needs seconds of CPU time within a timeout, which the crowded default suite does not ensure.
 mod system {
     use anyhow::Context;
     use tokio::task::spawn_blocking;
     use warren_test_postgres::{Durability, Server};
 
     use super::*;
+
+    #[tokio::test]
+    async fn eight_large_bodies_of_small_values_take_less_than_100_megabytes() {
+        let bodies = [
+            (large_body(r#"{"text":"hi","unknown":["#, r#"{"a":1}"#, "]}"), 200),
+            (large_body(r#"{"text":"hi","#, r##""#":0"##, "}"), 200),
+            (large_body(r#"{"attachments":["#, r#"{"text":"a"}"#, "]}"), 413),
+            (large_body(r#"{"blocks":["#, "[[[0]]]", "]}"), 413),
+            (large_body(r#"{"alerts":[{"labels":{"#, r##""#":"""##, "}}]}"), 413),
+            (large_body(r#"{"text":""#, r"`\n<t:1>", r#""}"#), 413),
+            (large_body(r#"{"alerts":[{"labels":{},"annotations":{"summary":""#, "@a b ", r#""}}]}"#), 200),
+            (large_body("[", r#"{"a":1}"#, "]"), 413),
+        ];
+        assert_memory_is_bounded(bodies.each_ref().map(|(body, status)| (body.as_str(), *status))).await;
+    }
 
     #[tokio::test]
     async fn eight_large_notifications_take_less_than_100_megabytes() {
