@@ -383,13 +383,15 @@ impl Connection {
         let is_closing = self.closing.is_some();
         let overtakes = self.overtaking_bytes > 0 && self.window().has_reserve_for(self.overtaking_bytes);
         let is_forced = is_closing || overtakes && !self.window().is_open();
-        let is_due = is_forced || self.frames.len() >= self.chunk_bytes();
+        // A comparison of archives sends one request at a time, so nothing would join its frames.
+        let is_prompt = self.last_priority == Priority::File && self.link.is_fast();
+        let is_due = is_forced || is_prompt || self.frames.len() >= self.chunk_bytes();
         let may_wait = !overtakes && self.window().has_slow_segment_in_transit();
         let follows_file = !overtakes && self.last_priority == Priority::File && self.window().requested_bytes() > 0;
         let linger = match (may_wait, follows_file) {
             (true, _) => SLOW_LINGER,
-            (false, true) if !self.link.is_fast() => FILE_LINGER,
-            _ => Duration::ZERO,
+            (false, true) => FILE_LINGER,
+            (false, false) => Duration::ZERO,
         };
         let due = if is_due { self.last_write } else { self.frames_at + linger };
         (!self.frames.is_empty() && (is_forced || self.window().is_open())).then_some(due)
