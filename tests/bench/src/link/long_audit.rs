@@ -79,7 +79,9 @@ async fn measure(messages: u32) -> Result<Figures> {
     let return_seconds = started.elapsed().as_secs_f64();
     let memory_kib = peak_memory_kib(east.node().pid())?.max(peak_memory_kib(west.node().pid())?);
 
-    // The first audit stores the digests of the recovered messages.
+    // A block gets its stored digest when the room next opens its index, which the audits here would keep open.
+    west.stop().await;
+    west.start().await;
     audit([&east, &west], "in 1 room").await?;
     let mut audits = Vec::new();
     for _ in 0..AUDIT_ROUNDS {
