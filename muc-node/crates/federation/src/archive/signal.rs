@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 use serde_bytes::ByteBuf;
 use warren_model::files::FileId;
 use warren_model::{LogKind, UnixMs};
-use warren_xmpp::{El, Kind, PresenceType, Stanza, StanzaWriter, ns};
+use warren_xmpp::{Content, El, Kind, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::audit::{Check, CheckId};
 use super::entry::{Key, Point, Range, State, hash};
@@ -271,9 +271,13 @@ impl Archived {
         }
     }
 
-    /// A tombstone without its author, for a site that may only apply it to its own copy of the entry.
-    pub fn into_removal(mut self) -> Option<Self> {
-        let xml = std::mem::take(&mut self.xml);
+    /// A tombstone that names neither a person nor a reason, for a site that may only apply it to its own copy of the entry.
+    pub fn into_removal(self) -> Option<Self> {
+        let content = Content::parse(&self.xml).unwrap_or_default();
+        let is_moderated =
+            content.find("retracted", ns::RETRACT).is_some_and(|it| it.children().has("moderated", ns::MODERATE));
+        let marker = is_moderated.then(|| El::ns("moderated", ns::MODERATE));
+        let xml = El::ns("retracted", ns::RETRACT).children(marker).to_bytes().to_vec().into();
         (self.state != State::Intact).then(|| Self { xml, ..self.without_content() })
     }
 

@@ -280,6 +280,40 @@ fn rebuilt_hub_does_not_name_the_author_of_a_removed_message_that_it_withholds()
 }
 
 #[test]
+fn rebuilt_hub_does_not_name_the_moderator_of_a_message_that_it_withholds() {
+    let mut fleet = Fleet::new();
+    fleet.sites.offline.insert(TUG);
+    let id = fleet.say(SHIP, "rude");
+    let children = format!("<retract xmlns='{}'/><reason>gossip</reason>", ns::RETRACT);
+    let request = format!("<moderate xmlns='{}' id='{id}'>{children}</moderate>", ns::MODERATE);
+    fleet.sites.act(HUB, |room| room.send_iq(&client(HUB), "set", &request));
+    fleet.rebuild(HUB);
+    fleet.recover(HUB, SHIP);
+    fleet.sites.offline.clear();
+    fleet.sites.received[TUG].clear();
+    fleet.restart(TUG);
+    let signals = fleet.inflated_signals_to(TUG).concat();
+    let signals = String::from_utf8_lossy(&signals);
+    assert!(signals.contains("<moderated") && !signals.contains("gossip") && !signals.contains("nick0"), "{signals}");
+}
+
+#[test]
+fn recovered_messages_of_one_millisecond_keep_their_order() {
+    let mut fleet = Fleet::new();
+    for number in 0..12 {
+        for at in [HUB, TUG] {
+            fleet.said.push(format!("{number}-{at}"));
+            fleet.sites.queue(at, |room| room.send_message(&client(at), &format!("<body>#{number}-{at}</body>")));
+        }
+        fleet.sites.wait(1);
+    }
+    fleet.chat(&[HUB], 4);
+    fleet.rebuild(SHIP);
+    fleet.recover(SHIP, HUB);
+    assert_eq!(fleet.archive(SHIP), fleet.said);
+}
+
+#[test]
 fn ship_that_keeps_announcing_changes_has_to_wait_a_day() {
     let mut fleet = Fleet::new();
     let announce = |fleet: &mut Fleet, version: u64| {

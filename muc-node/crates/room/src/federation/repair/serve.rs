@@ -49,7 +49,7 @@ struct Page {
     /// The position for each remaining key, if the peer may have the entry.
     wanted: VecDeque<Option<(Seq, Detail)>>,
     handled: usize,
-    entries: Vec<Archived>,
+    entries: Vec<(Seq, Archived)>,
     bytes: usize,
     /// The value of [`crate::state::RoomLog::rewrites`] for which `entries` is valid.
     rewrites: u64,
@@ -169,10 +169,12 @@ impl Repair<'_> {
                     job.page = Some(page);
                     return None;
                 }
-                if page.entries.iter().any(|entry| !entry.files.is_empty()) {
+                if page.entries.iter().any(|(_, entry)| !entry.files.is_empty()) {
                     self.room.files().exchange_for_repair(&job.peer);
                 }
-                Some(Response::Entries(page.handled, page.entries))
+                // The request has the entries of one millisecond in the order of their keys, which are hashes.
+                page.entries.sort_by_cached_key(|(seq, entry)| (entry.time, self.room.log.order().rank(*seq)));
+                Some(Response::Entries(page.handled, page.entries.into_iter().map(|(_, entry)| entry).collect()))
             }
         }
     }
@@ -318,10 +320,10 @@ impl Repair<'_> {
                 entry.xml = message.content;
             }
             if detail == Detail::Id {
-                page.entries.push(entry.without_content());
+                page.entries.push((seq, entry.without_content()));
                 continue;
             }
-            page.entries.push(entry);
+            page.entries.push((seq, entry));
             page.bytes += row.payload.len();
             if page.bytes >= max_bytes {
                 page.wanted.clear();

@@ -1,6 +1,7 @@
 //! The fixture of the tests of recoveries and audits.
 
 use std::collections::BTreeSet;
+use std::io::Read;
 
 use warren_model::recovery::RoomProgress;
 use warren_model::{FlavourHint, PeerConfig, Recovery, RoomInstance, Secret, Uplink, Vouch};
@@ -262,6 +263,18 @@ impl Fleet {
         let room = &self.sites.rooms[at];
         let rows = room.log().into_iter().filter(|row| row.kind as u8 <= 2).zip(room.logged_ids());
         rows.filter_map(|(row, id)| Some(format!("{id} {} {} {}", row.jid?, row.nick, row.sent_at))).collect()
+    }
+
+    /// The CBOR of the signals that have arrived in one piece.
+    pub fn inflated_signals_to(&self, at: usize) -> Vec<Vec<u8>> {
+        let stanzas = self.sites.received[at].concat();
+        let inflate = |element: &str| {
+            let data = data_encoding::BASE64.decode(element.split('>').nth(1)?.as_bytes()).ok()?;
+            let mut plain = Vec::new();
+            flate2::read::DeflateDecoder::new(&data[..]).read_to_end(&mut plain).ok()?;
+            Some(plain)
+        };
+        between(&stanzas, "<archive", "<").filter_map(inflate).collect()
     }
 
     pub fn signals_to(&self, at: usize) -> usize {

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use warren_model::{LogKind, LogRow, Query, QueryResult, Row, Seq};
 
-use super::fleet::{DOMAINS, Fleet, HUB, SHIP, TUG, between, client, service, site_of};
+use super::fleet::{DOMAINS, Fleet, HUB, SHIP, TUG, client, service, site_of};
 
 impl Fleet {
     /// Both sites have audited `count` messages of the hub and one of the ship, and have their digests.
@@ -158,11 +158,8 @@ fn request_tells_the_source_nothing_about_entries_that_it_may_not_have() {
     fleet.sites.received[TUG].clear();
     fleet.open_recovery(HUB, &[]);
     fleet.pull(HUB, TUG);
-    let stanzas = fleet.sites.received[TUG].concat();
-    let counts = between(&stanzas, "<archive", "<").filter_map(|element| {
-        let data = data_encoding::BASE64.decode(element.split('>').nth(1)?.as_bytes()).ok()?;
-        let Signal::Request(_number, Request::Compare { count }) =
-            ciborium::from_reader(flate2::read::DeflateDecoder::new(&data[..])).ok()?;
+    let counts = fleet.inflated_signals_to(TUG).into_iter().filter_map(|signal| {
+        let Signal::Request(_number, Request::Compare { count }) = ciborium::from_reader(&signal[..]).ok()?;
         Some(count)
     });
     assert_eq!(counts.max(), Some(fleet.archive(TUG).len()));
