@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use jid::BareJid;
 use serde::{Deserialize, Serialize};
 
 use crate::UnixMs;
@@ -56,6 +57,9 @@ pub struct RecoveryRecord {
     pub is_accepted: bool,
     /// The progress of each peer, by its room domain.
     pub sources: BTreeMap<Box<str>, SourceProgress>,
+    /// The rooms that the peers may not have listed, because their declarations were removed meanwhile.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub undeclared: BTreeSet<BareJid>,
 }
 
 impl RecoveryRecord {

@@ -183,7 +183,10 @@ pub(crate) fn poll(node: &mut Node, now: Now) {
         }
     }
     let (Some(recovery), Some(open)) = (&site.recovery, state.records.open()) else { return };
-    let run = state.run.get_or_insert_with(|| Run::new(open.clone()));
+    let run = state.run.get_or_insert_with(|| {
+        state.undeclared.extend(open.undeclared.iter().map(|room| (room.clone(), now.mono)));
+        Run::new(open.clone())
+    });
     let is_declared = |room: &BareJid| {
         let body = node.config.registry().room(room).map(|object| &object.body);
         matches!(body, Some(BodySummary::Room { is_reservation: false, .. }))
@@ -192,6 +195,12 @@ pub(crate) fn poll(node: &mut Node, now: Now) {
         run.schedule_relisting(now.mono);
     }
     let due = run.poll(recovery, &site, now.mono);
+    // A successor must know of these rooms before it finds all peers finished.
+    for room in state.undeclared.keys() {
+        if run.record.undeclared.insert(room.clone()) {
+            state.write_at = now.mono;
+        }
+    }
     let awaits_declaration = state.undeclared.values().any(|since| now.mono < *since + REDECLARATION_WAIT);
     let has_ended =
         run.is_finished(now.mono) && !awaits_declaration || run.record.deadline() <= site.expiry_time(now.wall);

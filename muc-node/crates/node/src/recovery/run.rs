@@ -82,6 +82,7 @@ impl Run {
         }
         if self.relist_at.take_if(|at| *at <= now).is_some() {
             self.sources.values_mut().for_each(|source| *source = Source::new(None, now));
+            self.record.undeclared.clear();
         }
         // The audit must still name a removed peer that may have supplied something.
         self.record.sources.retain(|domain, source| is_asked(domain) || source.rooms > 0);

@@ -1,13 +1,14 @@
 //! Plans that have failed.
 
+use super::fleet::Fleet;
 use super::plan::Cause::{DeletedResource, LastMember, Password, PeerList, Suspension};
 use super::plan::Change::{Fire, Resolve, Share, Unlist};
 use super::plan::Response::{self, Acknowledge, AcknowledgeAll, CloseAll};
 use super::plan::Shape::{Candidates, Equal, Standby, Star};
 use super::plan::Step::{
-    BackUp, Cut, Destroy, EditList, EnableAlerts, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Mute, Notify,
-    Post, Rebuild, Recover, Remove, Respond, Restart, RestartBehind, Restore, Retain, Say, Skew, Trim, Undeclare, Wait,
-    Withdraw,
+    BackUp, Cut, Declare, Destroy, EditList, EnableAlerts, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Mute,
+    Notify, Post, Rebuild, Recover, Remove, Respond, Restart, RestartBehind, Restore, Retain, Say, Skew, Trim,
+    Undeclare, Wait, Withdraw,
 };
 use super::plan::{Plan, Shape, Step};
 
@@ -362,4 +363,16 @@ fn rebuilt_hub_withholds_a_withdrawal_that_its_rebuilt_ship_has_forgotten_too() 
 #[test]
 fn ship_s_report_of_a_withdrawal_overrides_a_restored_standby() {
     check(Standby, &[Withdraw, Rebuild(0), Restore(1)]);
+}
+
+#[test]
+fn recovery_waits_for_a_removed_declaration_through_a_restart() {
+    let mut fleet = Fleet::new(Star);
+    let loss = [Say(1, 0), Wait(9000), Isolate(0), Restore(0), Recover(0), Undeclare(0), Wait(2000)];
+    loss.into_iter().chain([Restart(0), Heal(0), Wait(50_000)]).for_each(|step| fleet.perform(step));
+    let has_ended = |fleet: &Fleet| fleet.network.sites[0].nodes().any(|node| node.recovery().unwrap().ended.is_some());
+    assert!(!has_ended(&fleet));
+    fleet.perform(Declare(0));
+    fleet.wait(120);
+    assert!(has_ended(&fleet) && fleet.stored(0).iter().any(|(number, _)| *number == 0));
 }
