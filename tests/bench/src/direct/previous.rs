@@ -5,17 +5,19 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use warren_testkit::direct::DirectConfig;
 
-use super::load::{LATENCY_LAYOUT, Layout, Users};
+use super::load::{LATENCY_LAYOUT, Layout, Steady, Users};
 use super::server::{Server, node_config};
 use crate::{Bound, Limit};
 
-const RUNS: usize = 5;
-const DELIVERIES_TIME: Duration = Duration::from_secs(3);
-const LATENCY_MESSAGES: u32 = 800;
-/// The number of nodes, and the labels of the median and of the 99th percentile.
-const LATENCY_CASES: [(usize, [&str; 2]); 2] = [
-    (1, ["median latency on one node, this build : release", "its 99th percentile"]),
-    (3, ["median latency on three nodes, this build : release", "its 99th percentile"]),
+/// The machine's speed drifts within seconds, so the turns are many and short.
+const TURNS: usize = 21;
+const DELIVERIES_TIME: Duration = Duration::from_secs(1);
+const LATENCY_MESSAGES: u32 = 200;
+/// The number of nodes on PostgreSQL, and the label of the median.
+const LATENCY_CASES: [(Option<usize>, &str); 3] = [
+    (None, "median latency on SQLite, this build : release"),
+    (Some(1), "median latency on PostgreSQL, this build : release"),
+    (Some(3), "median latency on three nodes, this build : release"),
 ];
 
 /// This build's configuration, and the release's.
@@ -28,13 +30,17 @@ fn block_on(work: impl Future<Output = Result<Vec<Bound>>>) -> Result<Vec<Bound>
     tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(work)
 }
 
-/// The ratio of the medians of this build's and the release's results.
-fn compare(label: &'static str, limit: Limit, unit: &str, mut results: [Vec<f64>; 2]) -> Bound {
-    let [current, previous] = results.each_mut().map(|results| {
-        results.sort_by(f64::total_cmp);
-        results[RUNS / 2]
-    });
-    Bound { label, ratio: current / previous, limit, figures: format!("{results:.0?} {unit}") }
+fn median(values: impl Iterator<Item = f64>) -> f64 {
+    let mut values: Vec<_> = values.collect();
+    values.sort_by(f64::total_cmp);
+    values[values.len() / 2]
+}
+
+/// The median ratio of this build's result to the release's in the same turn.
+fn compare(label: &'static str, limit: Limit, unit: &str, results: [Vec<f64>; 2]) -> Bound {
+    let ratio = median(results[0].iter().zip(&results[1]).map(|(current, previous)| current / previous));
+    let [current, previous] = results.map(|results| median(results.into_iter()));
+    Bound { label, ratio, limit, figures: format!("{current:.1} : {previous:.1} {unit}") }
 }
 
 pub fn deliveries() -> Result<Vec<Bound>> {
@@ -45,36 +51,44 @@ pub fn deliveries() -> Result<Vec<Bound>> {
             sites.push((Users::join(&server, Layout { rooms: 100, size: 5 }).await?, server));
         }
         let mut rates = [Vec::new(), Vec::new()];
-        for _ in 0..RUNS {
+        for _ in 0..TURNS {
             for ((users, _), rates) in sites.iter_mut().zip(&mut rates) {
                 rates.push(users.send_one_per_room(DELIVERIES_TIME).await?.per_cpu_second);
             }
         }
         let label = "deliveries per CPU-second, 100 x 5, this build : release";
-        Ok(vec![compare(label, Limit::Target(1.25), "deliveries", rates)])
+        // The other build is whichever release is the last, so this can only guard against a regression.
+        Ok(vec![compare(label, Limit::Target(1.0), "deliveries", rates)])
     })
 }
 
 pub fn latency() -> Result<Vec<Bound>> {
     block_on(async {
         let mut bounds = Vec::new();
-        for (nodes, labels) in LATENCY_CASES {
+        for (nodes, label) in LATENCY_CASES {
             let mut sites = Vec::new();
             for config in configs()? {
-                let server = Server::start_cluster(config, nodes).await?;
+                let server = match nodes {
+                    Some(nodes) => Server::start_cluster(config, nodes).await?,
+                    None => Server::of_node(config.start().await?),
+                };
                 sites.push((Users::join(&server, LATENCY_LAYOUT).await?, server));
             }
-            let mut medians = [Vec::new(), Vec::new()];
-            let mut p99s = medians.clone();
-            for _ in 0..RUNS {
-                for (index, (users, _)) in sites.iter_mut().enumerate() {
-                    let steady = users.send_steadily_until(|sent| sent == LATENCY_MESSAGES).await?;
-                    medians[index].push(steady.median.as_secs_f64() * 1e6);
-                    p99s[index].push(steady.p99.as_secs_f64() * 1e6);
+            let mut results = [Vec::new(), Vec::new()];
+            for _ in 0..TURNS {
+                for ((users, _), results) in sites.iter_mut().zip(&mut results) {
+                    results.push(users.send_steadily_until(|sent| sent == LATENCY_MESSAGES).await?);
                 }
             }
-            let figures = labels.into_iter().zip([medians, p99s]);
-            bounds.extend(figures.map(|(label, results)| compare(label, Limit::AtMost(1.1), "µs", results)));
+            let bound = |label, unit, figure: fn(&Steady) -> f64| {
+                compare(label, Limit::AtMost(1.1), unit, results.each_ref().map(|it| it.iter().map(figure).collect()))
+            };
+            bounds.push(bound(label, "µs", |it| it.median.as_secs_f64() * 1e6));
+            bounds.push(bound("its 99th percentile", "µs", |it| it.p99.as_secs_f64() * 1e6));
+            // The load is that of the first node, whose share of the rooms differs between two clusters.
+            if nodes.is_none_or(|nodes| nodes == 1) {
+                bounds.push(bound("its CPU use", "%", |it| it.load * 100.0));
+            }
         }
         Ok(bounds)
     })
