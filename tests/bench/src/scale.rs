@@ -9,7 +9,7 @@ mod database;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use self::cluster::{Cluster, Cost, Rebalancing};
 use crate::direct::previous;
@@ -182,7 +182,9 @@ async fn idle() -> Result<Vec<Bound>> {
         let mut cluster = Cluster::start(people, 1, Rebalancing::Off).await?;
         Browsers::use_all_rooms(people, cluster.connector()).await?;
         cluster.grow_to(MAX_NODES).await?;
-        sleep(SETTLE_TIME).await;
+        let settled_at = Instant::now() + SETTLE_TIME;
+        cluster.summarise_logs().await?;
+        sleep_until(settled_at).await;
         let pause = async {
             sleep(Duration::from_secs(SECONDS.into())).await;
             Ok(())

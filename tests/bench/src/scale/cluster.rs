@@ -8,9 +8,10 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep};
+use warren_room::erasure::tags_of;
 use warren_store::accounts::AccountStore;
-use warren_store::{Postgres, PostgresOptions};
-use warren_testkit::direct::{DirectConfig, DirectNode};
+use warren_store::{LogSummary, Postgres, PostgresOptions};
+use warren_testkit::direct::{DirectConfig, DirectNode, SERVICE};
 use warren_testkit::peers::Port;
 
 use super::database::Database;
@@ -154,6 +155,13 @@ impl Cluster {
             counts.push(node.metric("warren_client_connections").await?.try_into()?);
         }
         Ok(counts)
+    }
+
+    /// Does the work that a node would otherwise do at some time in the next ten minutes.
+    pub async fn summarise_logs(&self) -> Result<()> {
+        let url = self.database.url.clone();
+        let catch_up = move || LogSummary::postgres(&url, PostgresOptions::default(), tags_of)?.catch_up(SERVICE);
+        Ok(spawn_blocking(catch_up).await??)
     }
 
     pub fn count_rooms(&self) -> Result<String> {
