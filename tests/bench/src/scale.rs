@@ -34,6 +34,9 @@ const MAX_NODES: usize = 12;
 /// A team's ten members are then on seven nodes, each of which must wake up for the message. Twelve linked ngIRCd servers
 /// cost 3.7 times one.
 const MAX_MESSAGE_COST_GROWTH: f64 = 2.4;
+/// Each of the seven rooms needs two archive reads and its share of the commits, about five statements in all. The account
+/// is loaded three times, with about ten each.
+const RECONNECTION_STATEMENTS: f64 = 70.0;
 /// Outlasts the first passes of retention, which read every room that a node has acquired.
 const SETTLE_TIME: Duration = Duration::from_secs(40);
 /// Outlasts the time for which a node stores each read position at once.
@@ -171,7 +174,7 @@ async fn reconnection_cost(cluster: &Cluster, browsers: &Browsers) -> Result<Bou
     Ok(Bound {
         label: "statements per reconnection with seven rooms on 12 nodes",
         ratio: (cost.statements - idle_statements) / f64::from(RECONNECTING_PEOPLE),
-        limit: Limit::UpperTarget(50.0),
+        limit: Limit::UpperTarget(RECONNECTION_STATEMENTS),
         figures: format!("without {:.0} a second of idle work", idle.statements / idle.time.as_secs_f64()),
     })
 }
