@@ -26,15 +26,16 @@ pub struct MembershipRow {
 impl Snapshot<'_> {
     /// Lists a user's memberships of the rooms in `domain`, the newest room first.
     pub fn memberships(&mut self, user: &BareJid, domain: &str) -> Result<Vec<MembershipRow>, StoreError> {
+        // With a condition on the domain, PostgreSQL reads all rooms until it has statistics for them.
         let sql = "SELECT affiliation.value, room.localpart || '@' || room.domain, room.config, affiliation.managed \
                    FROM affiliation CROSS JOIN room \
-                   WHERE affiliation.jid = ?1 AND room.id = affiliation.room AND room.domain = ?2 ORDER BY room.id DESC";
+                   WHERE affiliation.jid = ?1 AND room.id = affiliation.room ORDER BY affiliation.room DESC";
         let read = |c: &mut Columns| {
             let value: Affiliation = c.get()?;
             let row = MembershipRow { room: c.get()?, config: c.get()?, is_managed: c.get()? };
-            Ok((value >= Affiliation::Member).then_some(row))
+            Ok((value >= Affiliation::Member && row.room.domain().as_str() == domain).then_some(row))
         };
-        Ok(self.query(Statement::new(sql, [user.value(), domain.into()]), read)?.into_iter().flatten().collect())
+        Ok(self.query(Statement::new(sql, [user.value()]), read)?.into_iter().flatten().collect())
     }
 
     /// The ids of the rooms of which each user is a member. Unlike [`Self::memberships`], it reads no room.
