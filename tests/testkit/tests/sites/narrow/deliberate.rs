@@ -24,6 +24,8 @@ pub struct Deliberate {
     retention: BTreeMap<usize, u32>,
     /// The messages that each site has deleted.
     deleted: BTreeSet<(usize, usize)>,
+    /// Those of them whose site has lost data since, and may therefore fetch them again.
+    forgotten: BTreeSet<(usize, usize)>,
     /// The messages that retention has deleted on any site.
     trimmed: BTreeSet<usize>,
     /// The messages that each site must never get.
@@ -99,6 +101,10 @@ impl Deliberate {
         self.doubtful.extend(self.is_unsettled.then_some(number));
     }
 
+    pub fn on_loss(&mut self, site: usize) {
+        self.forgotten.extend(self.deleted.iter().filter(|(other, _)| *other == site));
+    }
+
     pub fn has_deleted(&self, site: usize, number: usize) -> bool {
         self.deleted.contains(&(site, number))
     }
@@ -165,6 +171,7 @@ impl Fleet {
             self.network.on(site, |memory, now| memory.trim(&room(site), &retention, now));
             let after = self.numbers_on(site);
             self.deliberate.deleted.extend(before.difference(&after).map(|number| (site, *number)));
+            self.deliberate.forgotten.retain(|it| it.0 != site || !before.contains(&it.1) || after.contains(&it.1));
             self.deliberate.trimmed.extend(before.difference(&after));
         }
     }
@@ -263,7 +270,8 @@ impl Fleet {
             if let Some(number) = received.find(|number| self.deliberate.is_withheld(site, *number)) {
                 return fail("message leaked", format!("m{number} on site {site}"));
             }
-            if let Some(number) = stored.iter().find(|number| self.deliberate.has_deleted(site, **number)) {
+            let Deliberate { deleted, forgotten, .. } = &self.deliberate;
+            if let Some((_, number)) = deleted.difference(forgotten).find(|it| it.0 == site && stored.contains(&it.1)) {
                 return fail("deleted message returned", format!("m{number} on site {site}"));
             }
             // A copy that learns late of a destruction is replaced, together with its record of the pages.

@@ -307,6 +307,7 @@ impl Fleet {
 
     fn replace_store(&mut self, site: usize, backup: Option<Model>) {
         self.losses.insert(site);
+        self.deliberate.on_loss(site);
         self.doubt_hand_overs_of(site);
         for message in self.written.values_mut() {
             message.losses.insert(site);

@@ -41,7 +41,7 @@ pub enum Excuse {
     Unshared,
     /// A site has not fetched a message that its retention would delete at once.
     Expired,
-    /// Retention has deleted a file on its route, or a message or a removal that an equal site can no longer fetch.
+    /// Retention has deleted a file on its route, or a message or a removal on each site that may supply it.
     TrimmedOnRoute,
 }
 
@@ -50,13 +50,13 @@ impl Excuse {
     pub fn ceiling_percent(self) -> u64 {
         match self {
             Self::LostEverywhere | Self::Unshared => 20,
-            Self::Withheld => 5,
-            Self::EarlierAdmission | Self::Expired | Self::TrimmedOnRoute => 1,
+            Self::Withheld | Self::Expired | Self::TrimmedOnRoute => 5,
+            Self::EarlierAdmission => 1,
         }
     }
 }
 
-/// The numbers of the messages of which some site has each part when the faults end.
+/// The numbers of the messages of which some site has each part.
 #[derive(Default)]
 struct Kept {
     messages: BTreeSet<usize>,
@@ -75,7 +75,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
     }
     // A message that is in flight may be the last copy.
     fleet.advance(Duration::from_millis(400));
-    let kept = kept(fleet);
+    let kept = kept(fleet, sites.clone());
     let mut excuses = BTreeSet::new();
     let is_lost = |number: &usize| !kept.messages.contains(number) && !fleet.deliberate.may_be_gone(*number);
     for (number, message) in fleet.written.iter().filter(|(number, _)| is_lost(number)) {
@@ -127,9 +127,9 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
     Ok(excuses.into_iter().collect())
 }
 
-fn kept(fleet: &mut Fleet) -> Kept {
+fn kept(fleet: &mut Fleet, sites: impl Iterator<Item = usize>) -> Kept {
     let mut kept = Kept::default();
-    for site in 0..fleet.shape.sites() {
+    for site in sites {
         kept.removals.extend(fleet.removals(site));
         for (number, message) in fleet.stored(site) {
             kept.messages.insert(number);
@@ -180,7 +180,9 @@ fn check_secrets(fleet: &mut Fleet) -> Result<(), Failure> {
 
 fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
     let stored = fleet.stored(site);
-    let remaining = self::kept(fleet);
+    // A ship talks to the standby only while the hub is away.
+    let is_ship = fleet.shape == Shape::Standby && site > 1;
+    let supply = self::kept(fleet, fleet.peers_of(site).filter(|peer| !is_ship || *peer == 0));
     let is_outsider = fleet.outsider == Some(site);
     let is_withheld = is_outsider && fleet.peers_of(site).any(|source| fleet.withheld_from(source).contains(&site));
     let has_forgotten_withdrawal = is_outsider && fleet.losses.contains(&site) && fleet.losses.len() > 1;
@@ -190,12 +192,11 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
         let must_be_removed = kept.removals.contains(number);
         let may_be_removed = fleet.written.get(number).is_some_and(|message| message.is_removed);
         // A site fetches nothing that is older than what its own retention has deleted.
-        let is_out_of_reach = |remaining: &BTreeSet<usize>| {
-            fleet.shape.is_equal()
-                && fleet.deliberate.was_trimmed(*number)
-                && (!remaining.contains(number) || fleet.deliberate.deleted_on(site).next().is_some())
+        let has_deleted_any = fleet.shape.is_equal() && fleet.deliberate.deleted_on(site).next().is_some();
+        let is_out_of_reach = |supply: &BTreeSet<usize>| {
+            fleet.deliberate.was_trimmed(*number) && (!supply.contains(number) || has_deleted_any)
         };
-        let [is_message_trimmed, is_removal_trimmed] = [&remaining.messages, &remaining.removals].map(is_out_of_reach);
+        let [is_message_trimmed, is_removal_trimmed] = [&supply.messages, &supply.removals].map(is_out_of_reach);
         match copies[..] {
             // A removal can overtake its message.
             [] if must_be_removed => {}

@@ -162,15 +162,36 @@ impl Plan {
     pub fn draw(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let shape = [Shape::Star, Shape::Standby, Shape::Candidates][rng.index(3)];
-        if rng.below(3) == 0 { Self::draw_deliberate(shape, &mut rng) } else { Self::draw_losses(shape, &mut rng) }
+        Self::draw_chat(shape, &mut rng)
+    }
+
+    fn draw_chat(shape: Shape, rng: &mut Rng) -> Self {
+        if rng.below(3) == 0 {
+            return Self::draw_deliberate(shape, rng);
+        }
+        let plan = Self::draw_losses(shape, rng);
+        if rng.below(3) == 0 { plan.with_retention(rng) } else { plan }
+    }
+
+    fn with_retention(self, rng: &mut Rng) -> Self {
+        let shape = self.shape;
+        let mut steps = Vec::new();
+        for step in self.steps {
+            steps.push(step);
+            if steps.len() == 1 {
+                let limits = (0..shape.sites()).map(|site| (rng.below(2) == 0).then(|| draw_retention(site, rng)));
+                steps.extend(limits.flatten());
+            }
+            steps.extend((rng.below(10) == 0).then_some(Step::Trim));
+        }
+        Self { shape, steps }
     }
 
     /// A plan of the usual kinds for equal sites, in which rollouts replace the administrator's commands.
     pub fn draw_equal(seed: u64) -> Self {
         let mut rng = Rng::new(seed);
         let shape = Shape::Equal(3 + usize::from(rng.below(4) == 0));
-        let draw = if rng.below(3) == 0 { Self::draw_deliberate } else { Self::draw_losses };
-        draw(shape, &mut rng).with_rollouts(&mut rng)
+        Self::draw_chat(shape, &mut rng).with_rollouts(&mut rng)
     }
 
     /// A plan with losses, for any shape, in which alerts replace most of the chat.
@@ -284,10 +305,9 @@ impl Plan {
 
     /// A plan in which sites delete and withhold messages on purpose, but lose none. Every alarm is then a false one.
     fn draw_deliberate(shape: Shape, rng: &mut Rng) -> Self {
-        let limit = |rng: &mut Rng| [3, 5, 10, 1000][rng.index(4)];
         let mut steps = vec![Step::EnablePages];
         for site in 0..shape.sites() {
-            steps.extend((rng.below(2) == 0).then(|| Step::Retain(site, limit(rng))));
+            steps.extend((rng.below(2) == 0).then(|| draw_retention(site, rng)));
             steps.extend((rng.below(6) == 0).then(|| Step::Skew(site, [1, 3, MAX_SKEW_SECONDS][rng.index(3)])));
         }
         let causes = [Cause::DeletedResource, Cause::PeerList, Cause::LastMember, Cause::Suspension, Cause::Password];
@@ -307,7 +327,7 @@ impl Plan {
                 30..=34 => Step::Heal(site),
                 35 => Step::Restart(site),
                 36..=40 => Step::Trim,
-                41 => Step::Retain(site, limit(rng)),
+                41 => draw_retention(site, rng),
                 42 => Step::Interrupt(causes[rng.index(causes.len())], secrets),
                 43 if rng.below(2) == 0 => Step::Destroy,
                 44 | 45 => Step::Wait(400_000),
@@ -339,6 +359,10 @@ impl Plan {
         }
         self
     }
+}
+
+fn draw_retention(site: usize, rng: &mut Rng) -> Step {
+    Step::Retain(site, [3, 5, 10, 1000][rng.index(4)])
 }
 
 fn draw_alert_steps(shape: Shape, rng: &mut Rng, steps: &mut Vec<Step>) {
