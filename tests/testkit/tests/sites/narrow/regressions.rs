@@ -376,3 +376,9 @@ fn recovery_waits_for_a_removed_declaration_through_a_restart() {
     fleet.wait(120);
     assert!(has_ended(&fleet) && fleet.stored(0).iter().any(|(number, _)| *number == 0));
 }
+
+#[test]
+fn own_message_that_retention_has_deleted_stays_deleted_after_the_clock_is_set_back() {
+    check(Equal(3), &[Retain(2, 3), Say(2, 2), RestartBehind(2), Mute(0, 1)]);
+    check(Equal(4), &[Retain(2, 3), Say(2, 5), Isolate(1), Say(1, 11), RestartBehind(2)]);
+}

@@ -11,6 +11,7 @@ use warren_model::UnixMs;
 
 use super::{Pull, Repair, Repairs};
 use crate::federation::admission::Bounds;
+use crate::room::Room;
 
 impl Repairs {
     /// The time from which retention has deleted no message, as of the latest scan of the log.
@@ -56,12 +57,15 @@ impl Repair<'_> {
     }
 
     pub(super) fn bounds_for(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> Bounds {
-        let logged = self.room.federation.seen.find(&entry.id, Some(&entry.by));
+        let Room { info, log, federation, .. } = &*self.room;
+        let position =
+            if entry.by == *info.jid() { federation.lineage.acked_position(info, log, &entry.id) } else { None };
+        let position = position.or_else(|| Some(federation.seen.find(&entry.id, Some(&entry.by))?.1.seq));
         Bounds {
             is_trusted: self.is_trusted_source(source) || entry.time < pull.trusted_before(self.now.wall),
             is_intact: !pull.is_called() && self.is_intact_at(source, entry.time),
             retained_since: self.retained_since(),
-            was_trimmed: logged.is_some_and(|(_, it)| it.seq < self.room.peer_features.repairs.trimmed.low),
+            was_trimmed: position.is_some_and(|seq| seq < self.room.peer_features.repairs.trimmed.low),
             created_at: self.created_at(source, pull),
         }
     }
