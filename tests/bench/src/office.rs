@@ -221,11 +221,16 @@ struct Figures {
     delays: [Bound; 2],
 }
 
-/// Runs the benchmark with the number of people in the environment variable `PEOPLE`, and first with a tenth of them.
-pub fn bounds() -> Result<Vec<Bound>> {
-    let people = std::env::var("PEOPLE").map_or(Some(DEFAULT_PEOPLE), |text| text.parse().ok());
+/// The number in the environment variable `PEOPLE`.
+pub fn people_or(default: u32) -> Result<u32> {
+    let people = std::env::var("PEOPLE").map_or(Some(default), |text| text.parse().ok());
     let people = people.filter(|people| (1000..=DEFAULT_PEOPLE).contains(people) && people % 1000 == 0);
-    let people = people.context("PEOPLE must be a multiple of 1000, at most 10000")?;
+    people.context("PEOPLE must be a multiple of 1000, at most 10000")
+}
+
+/// Runs the benchmark with all people, and first with a tenth of them.
+pub fn bounds() -> Result<Vec<Bound>> {
+    let people = people_or(DEFAULT_PEOPLE)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let run = async |people| {
         let (mut node, connector) = site::start(people).await?;

@@ -8,19 +8,21 @@ use tokio::time::{Instant, sleep};
 
 use super::cluster::{Cluster, Rebalancing};
 use super::{RECONNECTING_PEOPLE, SPREAD_TIME};
-use crate::office::{Browsers, Faults, Visit};
+use crate::office::{Browsers, Faults, Visit, people_or};
 use crate::{Bound, Limit};
 
-const PEOPLE: u32 = 5000;
-const PER_SECOND: u32 = PEOPLE / 100;
-/// The nine nodes count as balanced when the fullest has at most this many connections, which is 1.25 times the mean.
-const MAX_BALANCED_CONNECTIONS: u32 = PEOPLE * 5 / 4 / 9;
+/// Nine nodes, the database and the clients share the machine. If they saturate it, logins time out.
+const DEFAULT_PEOPLE: u32 = 5000;
 /// Longer than `reconnectGrace`, after which a room removes an occupant that has not reconnected.
 const SETTLE_TIME: Duration = Duration::from_secs(70);
 
 pub async fn bounds() -> Result<Vec<Bound>> {
-    let mut cluster = Cluster::start(PEOPLE, 3, Rebalancing::On).await?;
-    let browsers = Browsers::connect(PEOPLE, cluster.connector(), Visit::Resilient).await?;
+    let people = people_or(DEFAULT_PEOPLE)?;
+    let per_second = people / 100;
+    // The nine nodes count as balanced when the fullest has at most 1.25 times the mean.
+    let max_connections = people * 5 / 4 / 9;
+    let mut cluster = Cluster::start(people, 3, Rebalancing::On).await?;
+    let browsers = Browsers::connect(people, cluster.connector(), Visit::Resilient).await?;
 
     let resize_and_replace = async {
         // These people enter their rooms while the rooms move.
@@ -30,7 +32,7 @@ pub async fn bounds() -> Result<Vec<Bound>> {
         }
         let start = Instant::now();
         while let connections = cluster.connections().await?
-            && connections.iter().any(|count| *count > MAX_BALANCED_CONNECTIONS)
+            && connections.iter().any(|count| *count > max_connections)
         {
             ensure!(start.elapsed() < SPREAD_TIME, "the connections have not spread: {connections:?}");
             sleep(Duration::from_secs(5)).await;
@@ -47,7 +49,7 @@ pub async fn bounds() -> Result<Vec<Bound>> {
         }
         Ok(())
     };
-    let (messages, faults) = chat_during(&browsers, resize_and_replace).await?;
+    let (messages, faults) = chat_during(&browsers, per_second, resize_and_replace).await?;
     cluster.print_warnings();
     let retries = browsers.tally().retries.clone();
     let count = faults.repeated + faults.stored_twice + faults.departures + faults.unanswered.values().sum::<u32>();
@@ -64,7 +66,7 @@ pub async fn bounds() -> Result<Vec<Bound>> {
         cluster.grow_to(3).await?;
         browsers.await_return().await
     };
-    let (messages, faults) = chat_during(&browsers, kill).await?;
+    let (messages, faults) = chat_during(&browsers, per_second, kill).await?;
     let killed = Bound {
         label: "duplicates with another id after a kill",
         ratio: faults.stored_twice.into(),
@@ -75,7 +77,11 @@ pub async fn bounds() -> Result<Vec<Bound>> {
 }
 
 /// Returns the number of sent messages and the observed faults. Fails if a recipient has not received a message.
-async fn chat_during(browsers: &Browsers, work: impl Future<Output = Result<()>>) -> Result<(u32, Faults)> {
+async fn chat_during(
+    browsers: &Browsers,
+    per_second: u32,
+    work: impl Future<Output = Result<()>>,
+) -> Result<(u32, Faults)> {
     let is_done = Cell::new(false);
     let work = async {
         work.await?;
@@ -84,7 +90,7 @@ async fn chat_during(browsers: &Browsers, work: impl Future<Output = Result<()>>
         Ok(())
     };
     let (messages, ()) =
-        tokio::try_join!(browsers.chat_until(PER_SECOND, |_| is_done.get()), work).inspect_err(|_| {
+        tokio::try_join!(browsers.chat_until(per_second, |_| is_done.get()), work).inspect_err(|_| {
             let tally = browsers.tally();
             println!("{:?}; retries: {:?}", tally.faults, tally.retries);
         })?;
