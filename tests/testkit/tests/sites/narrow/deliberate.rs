@@ -24,7 +24,7 @@ pub struct Deliberate {
     retention: BTreeMap<usize, u32>,
     /// The messages that each site has deleted.
     deleted: BTreeSet<(usize, usize)>,
-    /// Those of them whose site has lost data since, and may therefore fetch them again.
+    /// The part of `deleted` that precedes a loss of the site's data. The site may fetch these messages again.
     forgotten: BTreeSet<(usize, usize)>,
     /// The messages that retention has deleted on any site.
     trimmed: BTreeSet<usize>,
@@ -170,9 +170,11 @@ impl Fleet {
             let before = self.numbers_on(site);
             self.network.on(site, |memory, now| memory.trim(&room(site), &retention, now));
             let after = self.numbers_on(site);
-            self.deliberate.deleted.extend(before.difference(&after).map(|number| (site, *number)));
-            self.deliberate.forgotten.retain(|it| it.0 != site || !before.contains(&it.1) || after.contains(&it.1));
-            self.deliberate.trimmed.extend(before.difference(&after));
+            for &number in before.difference(&after) {
+                self.deliberate.deleted.insert((site, number));
+                self.deliberate.forgotten.remove(&(site, number));
+                self.deliberate.trimmed.insert(number);
+            }
         }
     }
 

@@ -50,13 +50,13 @@ impl Excuse {
     pub fn ceiling_percent(self) -> u64 {
         match self {
             Self::LostEverywhere | Self::Unshared => 20,
-            Self::Withheld | Self::Expired | Self::TrimmedOnRoute => 5,
-            Self::EarlierAdmission => 1,
+            Self::Withheld | Self::Expired => 5,
+            Self::EarlierAdmission | Self::TrimmedOnRoute => 1,
         }
     }
 }
 
-/// The numbers of the messages of which some site has each part.
+/// The numbers of the messages that some site has, and of those whose removal or file it has.
 #[derive(Default)]
 struct Kept {
     messages: BTreeSet<usize>,

@@ -178,6 +178,7 @@ impl Plan {
         let mut steps = Vec::new();
         for step in self.steps {
             steps.push(step);
+            // `Withdraw` must stay the first step.
             if steps.len() == 1 {
                 let limits = (0..shape.sites()).map(|site| (rng.below(2) == 0).then(|| draw_retention(site, rng)));
                 steps.extend(limits.flatten());
