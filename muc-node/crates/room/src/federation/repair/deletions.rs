@@ -58,6 +58,7 @@ impl Repair<'_> {
 
     pub(super) fn bounds_for(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> Bounds {
         let Room { info, log, federation, .. } = &*self.room;
+        // An id that this room has issued encodes its position. Unlike a time, that holds after a jump of the clock.
         let position =
             if entry.by == *info.jid() { federation.lineage.acked_position(info, log, &entry.id) } else { None };
         let position = position.or_else(|| Some(federation.seen.find(&entry.id, Some(&entry.by))?.1.seq));
