@@ -83,7 +83,7 @@ pub trait FileAccess {
 pub enum NextRound {
     /// Find out where the message was written, because that may reveal further relays.
     ReadOrigin,
-    /// A relay fetches the original only for a user.
+    /// The original is fetched only for a user, by a relay or from one.
     OnRequest,
     Fail(TransferFailure),
     /// Ask all suppliers again after a delay. These relays may still obtain the file.
@@ -137,17 +137,19 @@ impl<S: Default> Suppliers<'_, S> {
     /// The next reachable peer of the current round whose link admits the file.
     pub fn supplier_of(&self, download: &Download) -> Option<BareJid> {
         let mut suppliers = self.relays_of(download).chain(self.holders_of(download));
-        let exceeds_limit = |peer| {
-            let step = Limits::for_peer(self.policy.site, peer).map(|limits| download.next_step(limits));
-            matches!(step, Some(Step::End(FileState::OnRequest)))
-        };
         suppliers
             .find(|peer| {
                 !download.search.absences.contains_key(*peer)
                     && self.access.can_fetch_from(peer)
-                    && !exceeds_limit(*peer)
+                    && !self.exceeds_limit(peer, download)
             })
             .cloned()
+    }
+
+    /// Whether only a user's request would fetch the file from `peer`.
+    fn exceeds_limit(&self, peer: &BareJid, download: &Download) -> bool {
+        let step = Limits::for_peer(self.policy.site, peer).map(|limits| download.next_step(limits));
+        matches!(step, Some(Step::End(FileState::OnRequest)))
     }
 
     /// Whether the site `domain` has the peer that was asked last, a relay, or an upstream room that becomes a relay after
@@ -184,9 +186,12 @@ impl<S: Default> Suppliers<'_, S> {
         let relays_with = |response| self.relays_of(download).filter(move |it| search.absences.get(*it) == response);
         // Ships do not return to a standby while it reaches the hub.
         let is_standing_by = self.policy.primary().is_some_and(|hub| search.absences.contains_key(hub));
-        let unreachable = relays_with(None).filter(|_| !is_standing_by);
-        let awaited: BTreeSet<_> = unreachable.chain(relays_with(Some(&Absence::Waiting))).cloned().collect();
-        Some(if relays_with(Some(&Absence::OnRequest)).next().is_some() {
+        let unasked = relays_with(None).filter(|_| !is_standing_by);
+        let (too_slow, unreachable): (Vec<_>, Vec<_>) = unasked.partition(|relay| self.exceeds_limit(relay, download));
+        let waiting = relays_with(Some(&Absence::Waiting));
+        let awaited: BTreeSet<_> = unreachable.into_iter().chain(waiting).cloned().collect();
+        let needs_request = awaited.is_empty() && !too_slow.is_empty();
+        Some(if needs_request || relays_with(Some(&Absence::OnRequest)).next().is_some() {
             NextRound::OnRequest
         } else if !awaited.is_empty() {
             NextRound::Retry(awaited)

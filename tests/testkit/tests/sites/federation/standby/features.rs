@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use warren_model::RecoveryRequest;
 use warren_model::files::FileState;
+use warren_model::{PeerConfig, RecoveryRequest};
 use warren_node::admin::{EraseStep, Response, RoomCommand};
 use warren_room::erasure::{SiteState, stored_site_states};
 use warren_store::Model;
@@ -79,6 +79,30 @@ fn lost_file_reaches_every_site_when_a_later_recovery_trusts_the_ship_that_has_i
     let hub = fleet.sites[HUB].nodes().next().unwrap();
     assert!(hub.site().recovery.is_none());
     assert!(hub.recovery().unwrap().sources.values().all(|source| source.lost_files == 0));
+}
+
+#[test]
+fn rebuilt_hub_offers_a_large_file_that_only_its_ship_has() {
+    let mut fleet = Fleet::new();
+    let limit = |peer: &mut PeerConfig| peer.files.auto_fetch_bytes = (!peer.is_standby()).then_some(100);
+    fleet.configure(HUB, |_, peer| limit(peer));
+    let file = fleet.post(A);
+    fleet.wait(10);
+    fleet.cut(HUB, A, Duration::MAX);
+    fleet.replace_store(HUB, Model::default());
+    fleet.configure(HUB, |service, peer| {
+        service.recovery = Some(RecoveryRequest { id: "1".into(), ..RecoveryRequest::default() });
+        limit(peer);
+    });
+    fleet.wait(30);
+    fleet.reconnect();
+    fleet.wait(600);
+    assert_eq!(file.row(&mut fleet.sites[HUB]).unwrap().state, FileState::OnRequest);
+    fleet.command(HUB, RoomCommand::FetchFile(file.id));
+    fleet.wait(60);
+    for site in [HUB, STANDBY] {
+        file.assert_stored(&mut fleet.sites[site]);
+    }
 }
 
 #[test]
