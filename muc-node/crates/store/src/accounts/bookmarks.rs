@@ -25,9 +25,13 @@ pub struct BookmarkedRoom {
 impl Snapshot<'_> {
     /// Lists the rooms in a stable order.
     pub fn bookmarked_rooms(&mut self) -> Result<Vec<BookmarkedRoom>, StoreError> {
-        let sql = "SELECT room.localpart || '@' || room.domain, room_record.body FROM room_record \
-                   JOIN room ON room.id = room_record.room \
-                   WHERE room_record.key = 'bookmark' AND room.domain <> ?1 ORDER BY room_record.room";
+        let sql = concat!(
+            "SELECT ",
+            of_room!(address, "room_record.room"),
+            ", body FROM room_record WHERE key = 'bookmark' AND ",
+            of_room!("domain", "room_record.room"),
+            " <> ?1 ORDER BY room"
+        );
         let statement = Statement::new(sql, [crate::DESTROYED_DOMAIN.into()]);
         let rows: Vec<(String, Vec<u8>)> = self.query(statement, |c: &mut Columns| Ok((c.get()?, c.get()?)))?;
         let decode = |(jid, body): (String, Vec<u8>)| {
@@ -44,10 +48,14 @@ impl Snapshot<'_> {
 
     /// The entries of a user or a domain in the affiliation lists of [`Self::bookmarked_rooms`], by the room's address.
     pub fn bookmarked_affiliations(&mut self, entry: &BareJid) -> Result<Vec<(String, Affiliation)>, StoreError> {
-        let sql = "SELECT room.localpart || '@' || room.domain, affiliation.value FROM room_record \
-                   JOIN room ON room.id = room_record.room JOIN affiliation ON affiliation.room = room.id \
-                   WHERE room_record.key = 'bookmark' AND affiliation.jid = ?1";
-        self.query(Statement::new(sql, [entry.value()]), |c: &mut Columns| Ok((c.get()?, c.get()?)))
+        let sql = concat!(
+            "SELECT ",
+            of_room!(address, "affiliation.room"),
+            ", value FROM affiliation WHERE jid = ?1 \
+             AND (SELECT count(*) FROM room_record WHERE room_record.room = affiliation.room AND key = 'bookmark') > 0"
+        );
+        let read = |c: &mut Columns| Ok(c.get::<Option<String>>()?.zip(Some(c.get()?)));
+        Ok(self.query(Statement::new(sql, [entry.value()]), read)?.into_iter().flatten().collect())
     }
 }
 

@@ -26,14 +26,18 @@ pub struct MembershipRow {
 impl Snapshot<'_> {
     /// Lists a user's memberships of the rooms in `domain`, the newest room first.
     pub fn memberships(&mut self, user: &BareJid, domain: &str) -> Result<Vec<MembershipRow>, StoreError> {
-        // With a condition on the domain, PostgreSQL reads all rooms until it has statistics for them.
-        let sql = "SELECT affiliation.value, room.localpart || '@' || room.domain, room.config, affiliation.managed \
-                   FROM affiliation CROSS JOIN room \
-                   WHERE affiliation.jid = ?1 AND room.id = affiliation.room ORDER BY affiliation.room DESC";
+        let sql = concat!(
+            "SELECT value, managed, ",
+            of_room!(address, "affiliation.room"),
+            ", ",
+            of_room!("config", "affiliation.room"),
+            " FROM affiliation WHERE jid = ?1 ORDER BY room DESC"
+        );
         let read = |c: &mut Columns| {
-            let value: Affiliation = c.get()?;
-            let row = MembershipRow { room: c.get()?, config: c.get()?, is_managed: c.get()? };
-            Ok((value >= Affiliation::Member && row.room.domain().as_str() == domain).then_some(row))
+            let (value, is_managed): (Affiliation, bool) = (c.get()?, c.get()?);
+            let room = c.get::<Option<BareJid>>()?.filter(|room| room.domain().as_str() == domain);
+            let row = room.zip(c.get()?).map(|(room, config)| MembershipRow { room, config, is_managed });
+            Ok(row.filter(|_| value >= Affiliation::Member))
         };
         Ok(self.query(Statement::new(sql, [user.value()]), read)?.into_iter().flatten().collect())
     }

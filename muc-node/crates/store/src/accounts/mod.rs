@@ -8,6 +8,17 @@
 //! are serialised, values become visible in order, and a node that polls [`Snapshot::changed_since`] misses no change.
 //! A deletion leaves no row, so [`Snapshot::deleted_since`] reports it.
 
+/// An expression for a column of the room whose id is in the column `$id`. Unlike a join, it always uses the primary key.
+/// PostgreSQL would plan a join while the site is small, and then read all rooms for each login.
+macro_rules! of_room {
+    (address, $id:literal) => {
+        of_room!("localpart || '@' || domain", $id)
+    };
+    ($column:literal, $id:literal) => {
+        concat!("(SELECT ", $column, " FROM room WHERE room.id = ", $id, ")")
+    };
+}
+
 pub(crate) mod backup;
 mod bookmarks;
 mod bulk;

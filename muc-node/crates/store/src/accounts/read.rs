@@ -220,12 +220,14 @@ impl<'a> Snapshot<'a> {
     /// Lists the rooms in which an admin or a command has given `user` an affiliation or a ban. Entries that come from
     /// a FederatedRoom are omitted, because they are outdated until the room is next loaded.
     pub fn undeclared_affiliations(&mut self, user: &BareJid) -> Result<Vec<(BareJid, Affiliation)>> {
-        let sql = "SELECT room.localpart, room.domain, affiliation.value FROM affiliation \
-                   JOIN room ON room.id = affiliation.room WHERE affiliation.jid = ?1 AND NOT affiliation.managed";
+        let sql = concat!(
+            "SELECT ",
+            of_room!(address, "affiliation.room"),
+            ", value FROM affiliation WHERE jid = ?1 AND NOT managed"
+        );
         let read = |c: &mut Columns| {
-            let (localpart, domain): (String, String) = (c.get()?, c.get()?);
-            let value = c.get()?;
-            Ok(BareJid::new(&format!("{localpart}@{domain}")).ok().map(|room| (room, value)))
+            let room = c.get::<Option<String>>()?.and_then(|room| BareJid::new(&room).ok());
+            Ok(room.zip(Some(c.get()?)))
         };
         Ok(self.query(Statement::new(sql, [user.value()]), read)?.into_iter().flatten().collect())
     }

@@ -406,6 +406,46 @@ mod system {
         suite(&mut Postgres::open(&dsn, options).unwrap(), &connect);
     }
 
+    /// The server keeps the plan of a prepared statement until the table's next analysis.
+    #[test]
+    fn login_reads_only_its_own_rooms_after_the_site_has_grown() {
+        let patience = Duration::from_secs(30);
+        let options =
+            PostgresOptions { connect_timeout: patience, statement_timeout: patience, idle_timeout: patience };
+        let dsn = Server::shared().database().unwrap();
+        let name = dsn.split(' ').find_map(|part| part.strip_prefix("dbname=")).unwrap();
+        let sql = |sql: &str| Server::shared().sql(name, sql).unwrap();
+        Postgres::open(&dsn, options).unwrap();
+        let add_rooms = || {
+            sql("INSERT INTO room (id, shard, domain, localpart, birth, secret, object_uid, generation, config, \
+                 subject_seq, low, head) SELECT n, 1, 'rooms.example', 'r' || n, '', '', '', 0, '', 0, 1, 0 \
+                 FROM generate_series(1, 2000) AS n; \
+                 INSERT INTO affiliation (room, jid, value, managed) \
+                 SELECT n, 'u' || n || '@example.org', 3, false FROM generate_series(1, 2000) AS n; \
+                 INSERT INTO room_record (room, key, body) \
+                 VALUES (2000, 'bookmark', 'all Tea')")
+        };
+        let mut store = AccountStore::postgres(&dsn, options).unwrap();
+        let user = bare("u2000@example.org");
+        let mut log_in = || {
+            read(&mut store, |db| {
+                let memberships = db.memberships(&user, "rooms.example")?;
+                let affiliations = [db.undeclared_affiliations(&user)?.len(), db.bookmarked_affiliations(&user)?.len()];
+                Ok((memberships.len(), affiliations, db.bookmarked_rooms()?.len()))
+            })
+        };
+        sql("ALTER TABLE room SET (autovacuum_enabled = false); ANALYZE");
+        (0..10).for_each(|_| assert_eq!(log_in(), (0, [0; 2], 0)));
+        add_rooms();
+        assert_eq!(log_in(), (1, [1; 2], 1));
+
+        // A backend reports its statistics when it ends.
+        sql("SELECT pg_terminate_backend(pid, 30000) FROM pg_stat_activity \
+             WHERE datname = current_database() AND pid <> pg_backend_pid()");
+        let rooms = sql("SELECT sum(idx_tup_read) FROM pg_stat_user_indexes WHERE relname = 'room'");
+        assert!((3..100).contains(&rooms.parse::<u32>().unwrap()), "the login read {rooms} rooms");
+    }
+
     fn two_connections() -> [AccountStore; 2] {
         let patience = Duration::from_secs(30);
         let options =
