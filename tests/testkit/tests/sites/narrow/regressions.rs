@@ -378,6 +378,13 @@ fn recovery_waits_for_a_removed_declaration_through_a_restart() {
 }
 
 #[test]
+fn own_message_that_retention_has_deleted_is_not_missed_after_the_clock_is_set_back() {
+    let trimmed = [Retain(0, 5), Say(0, 2), Isolate(1), Say(0, 3), Wait(52_806)];
+    check(Candidates, &[&trimmed[..], &[RestartBehind(0), Say(2, 6), Say(3, 7)]].concat());
+    check(Standby, &[Retain(0, 3), Say(2, 0), Say(3, 1), Wait(331), RestartBehind(0), Say(1, 5), Say(1, 6)]);
+}
+
+#[test]
 fn own_message_that_retention_has_deleted_stays_deleted_after_the_clock_is_set_back() {
     check(Equal(3), &[Retain(2, 3), Say(2, 2), RestartBehind(2), Mute(0, 1)]);
     check(Equal(4), &[Retain(2, 3), Say(2, 5), Isolate(1), Say(1, 11), RestartBehind(2)]);

@@ -50,7 +50,7 @@ impl Repair<'_> {
                 continue;
             }
             if unwanted.contains(&key) {
-                if entry.state == State::Intact && entry.time >= self.wanted_since(source, pull) {
+                if entry.state == State::Intact && !self.has_deleted(source, pull, &entry) {
                     self.count_missing(source, pull, session, key);
                 }
                 continue;

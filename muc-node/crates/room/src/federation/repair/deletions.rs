@@ -56,17 +56,26 @@ impl Repair<'_> {
         self.retained_since().max(self.created_at(source, pull))
     }
 
-    pub(super) fn bounds_for(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> Bounds {
+    /// Whether the room has deleted `entry`, or would have.
+    pub(super) fn has_deleted(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> bool {
+        entry.time < self.wanted_since(source, pull) || self.was_trimmed(entry)
+    }
+
+    fn was_trimmed(&self, entry: &Archived) -> bool {
         let Room { info, log, federation, .. } = &*self.room;
         // An id that this room has issued encodes its position. Unlike a time, that holds after a jump of the clock.
         let position =
             if entry.by == *info.jid() { federation.lineage.acked_position(info, log, &entry.id) } else { None };
         let position = position.or_else(|| Some(federation.seen.find(&entry.id, Some(&entry.by))?.1.seq));
+        position.is_some_and(|seq| seq < self.room.peer_features.repairs.trimmed.low)
+    }
+
+    pub(super) fn bounds_for(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> Bounds {
         Bounds {
             is_trusted: self.is_trusted_source(source) || entry.time < pull.trusted_before(self.now.wall),
             is_intact: !pull.is_called() && self.is_intact_at(source, entry.time),
             retained_since: self.retained_since(),
-            was_trimmed: position.is_some_and(|seq| seq < self.room.peer_features.repairs.trimmed.low),
+            was_trimmed: self.was_trimmed(entry),
             created_at: self.created_at(source, pull),
         }
     }
