@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use warren_model::{Affiliation, ClientsConfig, PeerConfig, PeerRooms, Retention, RoomConfig, ServiceConfig, Vouch};
+use warren_model::{
+    Affiliation, ClientsConfig, PeerConfig, PeerRooms, Retention, RoomConfig, ServiceConfig, UnixMs, Vouch,
+};
 use warren_node::admin::{Command, RoomCommand};
 use warren_node::{Input, Node};
 use warren_xmpp::ns;
@@ -28,6 +30,8 @@ pub struct Deliberate {
     forgotten: BTreeSet<(usize, usize)>,
     /// The messages that retention has deleted on any site.
     trimmed: BTreeSet<usize>,
+    /// The time of the newest message or notice that each site's retention has deleted.
+    trimmed_through: BTreeMap<usize, UnixMs>,
     /// The messages that each site must never get.
     withheld: BTreeSet<(usize, usize)>,
     /// The messages from before each site's latest destruction, which it does not miss.
@@ -102,6 +106,7 @@ impl Deliberate {
     }
 
     pub fn on_loss(&mut self, site: usize) {
+        self.trimmed_through.remove(&site);
         self.forgotten.extend(self.deleted.iter().filter(|(other, _)| *other == site));
     }
 
@@ -168,7 +173,12 @@ impl Fleet {
         for site in 0..self.shape.sites() {
             let Some(retention) = self.deliberate.retention_of(site) else { continue };
             let before = self.numbers_on(site);
+            let mut rows = self.message_rows(site);
             self.network.on(site, |memory, now| memory.trim(&room(site), &retention, now));
+            let kept: BTreeSet<_> = self.message_rows(site).iter().map(|row| row.seq).collect();
+            rows.retain(|row| !kept.contains(&row.seq));
+            let through = self.deliberate.trimmed_through.entry(site).or_default();
+            *through = rows.iter().map(|row| row.sent_at).fold(*through, UnixMs::max);
             let after = self.numbers_on(site);
             for &number in before.difference(&after) {
                 self.deliberate.deleted.insert((site, number));
@@ -253,9 +263,14 @@ impl Fleet {
         lacking.any(|number| state.may_be_gone(number) && !state.destroyed.contains(&(site, number)))
     }
 
-    /// Whether the site has had so many later messages that its retention would delete this one.
+    /// Whether the site's retention has deleted a later entry, or has so many later messages that it would delete this one.
     pub fn would_delete(&mut self, site: usize, number: usize) -> bool {
         let Some(&max) = self.deliberate.retention.get(&site) else { return false };
+        let through = self.deliberate.trimmed_through.get(&site).copied();
+        let mut copies = (0..self.shape.sites()).flat_map(|holder| self.messages(holder));
+        if copies.any(|(time, message)| number_of(message.id.as_deref()) == Some(number) && Some(time) <= through) {
+            return true;
+        }
         let had: BTreeSet<_> = self.numbers_on(site).into_iter().chain(self.deliberate.deleted_on(site)).collect();
         let removals = self.removals(site).len();
         let serial = |number| self.written.get(&number).map(|message| message.serial);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use jid::BareJid;
 use warren_model::recovery::SourceProgress;
 use warren_model::{
-    FederationConfig, FilesConfig, FlavourHint, History, LogKind, PeerConfig, PeerRooms, RecoveryRequest, RoomConfig,
-    ServiceConfig, StandbyRole, UnixMs, Uplink, Vouch,
+    FederationConfig, FilesConfig, FlavourHint, History, LogKind, LogRow, PeerConfig, PeerRooms, RecoveryRequest,
+    RoomConfig, ServiceConfig, StandbyRole, UnixMs, Uplink, Vouch,
 };
 use warren_node::Input;
 use warren_node::admin::Command;
@@ -411,12 +411,17 @@ impl Fleet {
         }
     }
 
-    fn messages(&mut self, site: usize) -> Vec<(UnixMs, Message)> {
+    /// The messages and notices in a site's log.
+    pub fn message_rows(&mut self, site: usize) -> Vec<LogRow> {
         let room: BareJid = room(site);
         if self.network.room_rows(site, &room).is_none() {
             return Vec::new();
         }
-        let rows = self.network.room_log(site, &room).into_iter().filter(|row| row.kind == LogKind::Message);
+        self.network.room_log(site, &room).into_iter().filter(|row| row.kind == LogKind::Message).collect()
+    }
+
+    pub fn messages(&mut self, site: usize) -> Vec<(UnixMs, Message)> {
+        let rows = self.message_rows(site).into_iter();
         let decode = |payload: Vec<u8>| match Payload::decode(&payload)? {
             Payload::Message(message) => Some(message),
             _ => None,

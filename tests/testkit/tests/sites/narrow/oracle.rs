@@ -180,9 +180,9 @@ fn check_secrets(fleet: &mut Fleet) -> Result<(), Failure> {
 
 fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
     let stored = fleet.stored(site);
-    // A ship talks to the standby only while the hub is away.
-    let is_ship = fleet.shape == Shape::Standby && site > 1;
-    let supply = self::kept(fleet, fleet.peers_of(site).filter(|peer| !is_ship || *peer == 0));
+    // A site talks to a standby or a fallback only while site 0 is away.
+    let has_one_source = fleet.shape == Shape::Standby && site > 1 || fleet.shape == Shape::Candidates && site > 0;
+    let supply = self::kept(fleet, fleet.peers_of(site).filter(|peer| !has_one_source || *peer == 0));
     let is_outsider = fleet.outsider == Some(site);
     let is_withheld = is_outsider && fleet.peers_of(site).any(|source| fleet.withheld_from(source).contains(&site));
     let has_forgotten_withdrawal = is_outsider && fleet.losses.contains(&site) && fleet.losses.len() > 1;
