@@ -1,6 +1,7 @@
 //! The administrators, who start a recovery after a loss, or when the status of their site asks for one.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use warren_control::Change;
 use warren_model::recovery::RecoveryRecord;
@@ -22,6 +23,8 @@ use crate::swarm::{RecoveryPlan, StoreLoss};
 const RETRY_INTERVAL: Micros = 2 * SEC;
 /// An administrator gives up after this many.
 const MAX_RECOVERIES: usize = 6;
+/// After this time, an administrator releases withheld messages although a recovery is still open.
+const PATIENCE: Duration = Duration::from_mins(10);
 
 impl World {
     /// The value of `spec.recovery` in the manifests from which a site is rebuilt.
@@ -78,10 +81,19 @@ impl World {
             let is_waiting = if records.is_empty() { has_plan } else { records.iter().any(|it| it.ended.is_none()) };
             // An administrator without a plan reads the status only after the faults.
             let is_absent = self.faults_enabled && self.plan.fleet().is_none();
-            if !is_waiting && !is_absent && records.len() < MAX_RECOVERIES {
+            if (!is_waiting || self.is_release_overdue(site)) && !is_absent && records.len() < MAX_RECOVERIES {
                 self.recover_if_needed(site, &format!("status-{}", records.len()));
             }
         }
+    }
+
+    fn is_release_overdue(&self, site: usize) -> bool {
+        self.sites[site].nodes.iter().filter_map(|slot| slot.process.as_ref()).any(|process| {
+            let node = &process.node;
+            let now = self.clock(process.pid.at).wall;
+            node.site().recovery.as_ref().is_some_and(|open| now.since(open.started) > PATIENCE)
+                && node.peerings().any(|peering| peering.archive.withheld_at.is_some())
+        })
     }
 
     fn recover_if_needed(&mut self, site: usize, id: &str) {
