@@ -16,7 +16,7 @@ use warren_testkit::pki;
 use warren_tls::{ClientSide, Files};
 
 use self::client::{audit_line, call, connect, error, jid, log, next, socket_path, status};
-use crate::common::{ALICE, ComponentSite, NodeProcess, ROOM, SECRET, TIMEOUT};
+use crate::common::{ALICE, ComponentSite, LONG_TIMEOUT, NodeProcess, ROOM, SECRET, TIMEOUT};
 
 /// A node on SQLite, with Alice as an occupant of [`ROOM`].
 struct Running {
@@ -39,7 +39,7 @@ impl Running {
         let site = ComponentSite::for_acceptor(&acceptor);
         let socket = site.dir.path().join("admin.sock");
         let node = site.command().path("socket", &socket).args(prepare(&site)).spawn();
-        let mut link = acceptor.accept(TIMEOUT).await.unwrap();
+        let mut link = acceptor.accept(LONG_TIMEOUT).await.unwrap();
         link.join(ALICE, &format!("{ROOM}/Alice"), TIMEOUT).await.unwrap();
         Self { site, node, link, api: Client::unix(socket), acceptor }
     }

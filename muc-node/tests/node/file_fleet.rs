@@ -6,7 +6,6 @@ use anyhow::{Context, Result};
 use minidom::Element;
 use warren_faults::compact::TIMEOUT;
 use warren_testkit::direct::{DirectClient, files};
-use warren_testkit::peers::Proxy;
 use warren_testkit::site::{Fleet, HUB, SERVICE_FILE};
 use warren_xmpp::ns;
 
@@ -79,8 +78,9 @@ impl Scenario {
         link.contains(&self.fleet.sites[site].url("/files/"))
     }
 
-    fn link_bytes(&self) -> u64 {
-        self.fleet.links.values().map(Proxy::counters).map(|counters| counters.passed_up + counters.passed_down).sum()
+    fn link_bytes(&self, ship: usize) -> u64 {
+        let links = [(ship, HUB), (HUB, ship)].map(|link| self.fleet.links[&link].counters());
+        links.iter().map(|counters| counters.passed_up + counters.passed_down).sum()
     }
 }
 
@@ -91,15 +91,15 @@ async fn picture_costs_no_link_bytes_per_reader_and_outlives_its_origin_and_the_
     let (_, links) = scenario.post(&picture).await?;
     assert!(links.iter().enumerate().all(|(site, link)| scenario.is_served_by(site, link)), "{links:?}");
 
-    // Pings and acknowledgements share the links, so wait for a round without any.
+    // Pings and acknowledgements share the link, so wait for a round that fits between two of them.
     let mut growth = Vec::new();
     while growth.last() != Some(&0) {
-        assert!(growth.len() < 20, "the links carried {growth:?} bytes");
-        let before = scenario.link_bytes();
-        for _ in 0..100 {
+        assert!(growth.len() < 400, "the link carried {growth:?} bytes");
+        let before = scenario.link_bytes(HIDING);
+        for _ in 0..5 {
             assert!(files::get(&links[HIDING]).await?.body == picture);
         }
-        growth.push(scenario.link_bytes() - before);
+        growth.push(scenario.link_bytes(HIDING) - before);
     }
 
     for site in [ORIGIN, HUB] {

@@ -174,47 +174,6 @@ async fn one_subscription_survives_the_rebuild_of_each_site_in_turn() {
 }
 
 #[tokio::test]
-async fn end_on_any_site_counts_on_all_and_after_the_restore_of_each() {
-    let mut team = Team::start().await;
-    for name in ["tina", "disabled", "deleted", "moved", "dismissed", "quitter"] {
-        team.subscribe(EAST, name).await;
-    }
-    assert_eq!(team.page(EAST).await.len(), team.owners.len());
-    for site in &team.company.fleet.sites {
-        site.back_up().await;
-    }
-
-    team.set_user("moved", "moved", &["sales"]);
-    team.provider.state().users.remove("dismissed");
-    submit(team.company.site(NORTH), &cookie(&team.log_in(NORTH, "quitter").await), "ntfy=off").await;
-    team.company.site(WEST).ok("account disable disabled").await;
-    team.company.site(NORTH).ok("account delete deleted --yes").await;
-    for site in ALL {
-        team.company.site(site).wait_for_finding("status", "no longer pages dismissed").await;
-        team.await_accounts(site, |list| list.contains("sales")).await;
-    }
-    // A site sends its changes in order, so each has the earlier ones once it knows these people.
-    team.subscribe(WEST, "uma").await;
-    team.subscribe(NORTH, "vera").await;
-    let expected = ["tina", "uma", "vera"];
-    for site in ALL {
-        assert_eq!(team.page_alone(site).await, expected, "site {site}");
-    }
-
-    // The first site pages at once, and does not wait for the others to do so.
-    team.company.fleet.sites[EAST].lose_store().await;
-    let paged = BTreeSet::from_iter(team.page(EAST).await);
-    assert!(paged.contains("tina") && paged.is_subset(&expected.into()), "{paged:?}");
-    for site in ALL {
-        if site != EAST {
-            team.company.fleet.sites[site].lose_store().await;
-        }
-        team.await_accounts(site, |list| list.contains("uma") && list.contains("vera")).await;
-        assert_eq!(team.page_alone(site).await, expected, "restored site {site}");
-    }
-}
-
-#[tokio::test]
 async fn status_names_a_group_in_the_wrong_letter_case() {
     let mut company = Company::new().await;
     company.site(EAST).edit(ROOM_FILE, "name: on-call", "name: On-Call");
@@ -225,6 +184,48 @@ async fn status_names_a_group_in_the_wrong_letter_case() {
 
 mod system {
     use super::*;
+
+    /// A restored site holds its pages for 5 s, so its links must connect within that time.
+    #[tokio::test]
+    async fn end_on_any_site_counts_on_all_and_after_the_restore_of_each() {
+        let mut team = Team::start().await;
+        for name in ["tina", "disabled", "deleted", "moved", "dismissed", "quitter"] {
+            team.subscribe(EAST, name).await;
+        }
+        assert_eq!(team.page(EAST).await.len(), team.owners.len());
+        for site in &team.company.fleet.sites {
+            site.back_up().await;
+        }
+
+        team.set_user("moved", "moved", &["sales"]);
+        team.provider.state().users.remove("dismissed");
+        submit(team.company.site(NORTH), &cookie(&team.log_in(NORTH, "quitter").await), "ntfy=off").await;
+        team.company.site(WEST).ok("account disable disabled").await;
+        team.company.site(NORTH).ok("account delete deleted --yes").await;
+        for site in ALL {
+            team.company.site(site).wait_for_finding("status", "no longer pages dismissed").await;
+            team.await_accounts(site, |list| list.contains("sales")).await;
+        }
+        // A site sends its changes in order, so each has the earlier ones once it knows these people.
+        team.subscribe(WEST, "uma").await;
+        team.subscribe(NORTH, "vera").await;
+        let expected = ["tina", "uma", "vera"];
+        for site in ALL {
+            assert_eq!(team.page_alone(site).await, expected, "site {site}");
+        }
+
+        // The first site pages at once, and does not wait for the others to do so.
+        team.company.fleet.sites[EAST].lose_store().await;
+        let paged = BTreeSet::from_iter(team.page(EAST).await);
+        assert!(paged.contains("tina") && paged.is_subset(&expected.into()), "{paged:?}");
+        for site in ALL {
+            if site != EAST {
+                team.company.fleet.sites[site].lose_store().await;
+            }
+            team.await_accounts(site, |list| list.contains("uma") && list.contains("vera")).await;
+            assert_eq!(team.page_alone(site).await, expected, "restored site {site}");
+        }
+    }
 
     /// libfaketime shifts the wall clock of the site that is left.
     #[tokio::test]
