@@ -1,6 +1,6 @@
 //! The I/O for the data of accounts: loading it, answering IQs, and storing and delivering offline messages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -336,7 +336,13 @@ fn load(db: &mut Snapshot<'_>, account: &BareJid, settings: &ClientSettings) -> 
     let row = match row.and_then(|row| check_active(&row, &settings.clients, now).map(|()| row)) {
         Ok(row) => row,
         Err(error) => {
-            return Ok(Loaded { version, credentials: Err(error), data: AccountData::default(), has_messages: false });
+            return Ok(Loaded {
+                version,
+                credentials: Err(error),
+                data: AccountData::default(),
+                member_rooms: BTreeSet::new(),
+                has_messages: false,
+            });
         }
     };
     let valid = db.credentials(&row.name)?.into_iter().filter(|credential| is_valid(credential, now));
@@ -346,6 +352,7 @@ fn load(db: &mut Snapshot<'_>, account: &BareJid, settings: &ClientSettings) -> 
         version,
         credentials,
         data: load_data(db, &row, settings, false)?,
+        member_rooms: db.member_rooms(std::slice::from_ref(account))?.into_iter().map(|(_, room)| room).collect(),
         has_messages: db.count_inbox(&row.name)? > 0,
     })
 }

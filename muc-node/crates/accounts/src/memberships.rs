@@ -45,7 +45,6 @@ pub(super) fn rooms(
 /// Notices changes for the connected accounts. Rooms on any node make them, so no version of an account reflects them.
 #[derive(Default)]
 pub(super) struct Watcher {
-    known: HashMap<BareJid, BTreeSet<RoomId>>,
     /// The accounts that the current round has yet to check.
     remaining: Vec<BareJid>,
     /// When the next check is due, in monotonic time.
@@ -61,9 +60,7 @@ impl Watcher {
         }
         self.due = now + CHECK_INTERVAL;
         if self.remaining.is_empty() {
-            let online = accounts.online();
-            self.known.retain(|account, _| online.contains(account));
-            self.remaining.extend(online.accounts().cloned());
+            self.remaining.extend(accounts.online().accounts().cloned());
         }
         let users = self.remaining.split_off(self.remaining.len().saturating_sub(ACCOUNTS_PER_CHECK));
         if users.is_empty() {
@@ -74,9 +71,8 @@ impl Watcher {
         for (user, room) in rows.map_err(|error| Error::Unavailable(error.to_string()))? {
             current.entry(user).or_default().insert(room);
         }
-        current.retain(|user, rooms| self.known.get(user).map_or(!rooms.is_empty(), |known| known != rooms));
-        let changed = current.keys().cloned().collect();
-        self.known.extend(current);
-        Ok(changed)
+        let online = accounts.online();
+        current.retain(|user, rooms| online.has_other_memberships(user, rooms));
+        Ok(current.into_keys().collect())
     }
 }

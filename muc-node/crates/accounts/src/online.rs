@@ -7,7 +7,7 @@ use std::time::Duration;
 use jid::{BareJid, FullJid, Jid};
 use warren_gateway::Reachability;
 use warren_gateway::account::{AccountData, Event, LEGACY_BOOKMARKS, Positions, Summary};
-use warren_model::UnixMs;
+use warren_model::{RoomId, UnixMs};
 use warren_xmpp::Stanza;
 
 use super::single_bookmark::ItemChange;
@@ -23,6 +23,7 @@ pub(super) struct Loaded {
     /// The expiry of each credential, or the reason that the account may not be connected.
     pub credentials: Result<BTreeMap<u64, Option<UnixMs>>, Error>,
     pub data: AccountData,
+    pub member_rooms: BTreeSet<RoomId>,
     pub has_messages: bool,
 }
 
@@ -47,6 +48,8 @@ struct Entry {
     expires_at: Option<UnixMs>,
     /// `None` until the account has been loaded.
     summary: Option<Summary>,
+    /// The rooms of which the account was a member when `summary` was loaded.
+    member_rooms: BTreeSet<RoomId>,
     /// `None` until the account has been loaded. After that, only `positions::serve` changes the positions of a stored
     /// account. No version orders them, so a slow reload could otherwise undo a newer change.
     positions: Option<Positions>,
@@ -165,6 +168,7 @@ impl Online {
         (entry.version, entry.has_messages) = (loaded.version, loaded.has_messages);
         if loaded.credentials.is_ok() && loaded.version >= entry.item_version {
             entry.needs_reload = false;
+            entry.member_rooms.clone_from(&loaded.member_rooms);
             entry.set_data(account, &loaded.data, host);
         }
         let stored = Positions::of(&loaded.data);
@@ -243,6 +247,11 @@ impl Online {
     /// Whether the account is connected, and its change with this `version` has not been applied.
     pub fn is_behind(&self, account: &BareJid, version: u64) -> bool {
         self.entries.get(account).is_some_and(|entry| !entry.is_current(version))
+    }
+
+    /// Whether the account is connected, and its sessions know of other memberships than `rooms`.
+    pub fn has_other_memberships(&self, account: &BareJid, rooms: &BTreeSet<RoomId>) -> bool {
+        self.entries.get(account).is_some_and(|entry| entry.transient.is_none() && entry.member_rooms != *rooms)
     }
 
     /// The data of an anonymous guest. `None` for any other account.
