@@ -213,7 +213,7 @@ bench-build:
 sites-bench-build:
 	$(if $(filter release,$(PROFILE)),$(MAKE) bench-build,$(BUILD) --bin warren-bench)
 
-bench: deps bench-build ## Benchmarks: Check a release build for performance regressions (ONLY=names of benchmarks; ONLY=scale measures 1 to 12 nodes, and PEOPLE (5000) sizes its scale-churn; ONLY=archive compares MESSAGES messages (10000000) with a tenth)
+bench: deps bench-build ## Benchmarks: Check a release build for performance regressions (ONLY=names of benchmarks; ONLY=scale measures 1 to 12 nodes, and PEOPLE (1000) sizes its scale-churn; ONLY=archive compares MESSAGES messages (10000000) with a tenth)
 	@./tests/install-servers ngircd iproute2
 ifneq ($(strip $(ONLY)),operator)
 	$(if $(filter scale scale-deliveries scale-latency,$(ONLY)),WARREN_PREVIOUS_BINARY=$$(./tests/scripts/build-release $(RELEASE) --optimised) && export WARREN_PREVIOUS_BINARY &&) \

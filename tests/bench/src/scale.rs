@@ -35,8 +35,8 @@ const MAX_NODES: usize = 12;
 /// cost 3.7 times one.
 const MAX_MESSAGE_COST_GROWTH: f64 = 2.4;
 /// Each of the seven rooms needs two archive reads and its share of the commits, about five statements in all. The account
-/// is loaded three times, with about ten each.
-const RECONNECTION_STATEMENTS: f64 = 70.0;
+/// is loaded twice, with about ten each, and the login takes a few more.
+const RECONNECTION_STATEMENTS: f64 = 65.0;
 /// Outlasts the first passes of retention, which read every room that a node has acquired.
 const SETTLE_TIME: Duration = Duration::from_secs(40);
 /// Outlasts the time for which a node stores each read position at once.

@@ -11,8 +11,9 @@ use super::{RECONNECTING_PEOPLE, SPREAD_TIME};
 use crate::office::{Browsers, Faults, Visit, people_or};
 use crate::{Bound, Limit};
 
-/// Nine nodes, the database and the clients share the machine. If they saturate it, logins time out.
-const DEFAULT_PEOPLE: u32 = 5000;
+/// The nodes, the database and the clients share the machine. With more people, two slow cores cannot reconnect the
+/// clients of a stopped node within `reconnectGrace`.
+const DEFAULT_PEOPLE: u32 = 1000;
 /// Longer than `reconnectGrace`, after which a room removes an occupant that has not reconnected.
 const SETTLE_TIME: Duration = Duration::from_secs(70);
 
