@@ -98,6 +98,10 @@ impl Accounts {
     /// Claims up to `max` accounts whose refresh is due. No other node claims them for the time `lease`, because a
     /// provider may revoke a refresh token that is used twice.
     pub async fn claim_due_refreshes(&self, lease: Duration, max: usize) -> Result<Vec<DueRefresh>> {
+        // Only the equal sites can show that a restored token is outdated. Until then, its rejection would end the pages.
+        if !self.0.progress.borrow().admits_pages() {
+            return Ok(Vec::new());
+        }
         let now = clock::wall();
         if self.read(move |db| Ok(db.due_refreshes(now, 1)?.is_empty())).await? {
             return Ok(Vec::new());

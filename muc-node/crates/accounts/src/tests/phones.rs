@@ -394,6 +394,18 @@ async fn page_after_a_start_waits_for_the_first_comparison() {
     assert!(east.pages().await.is_empty());
 }
 
+#[tokio::test]
+async fn refresh_after_a_start_waits_for_the_first_comparison() {
+    let (Member { node, site }, _) = Member::pair().await;
+    drop(node);
+    let node = site.node_with(Recorder { lacks_phones: true.into(), ..Recorder::default() });
+    node.accounts.settings().await.unwrap();
+    assert!(node.accounts.claim_due_refreshes(HOUR, 1).await.unwrap().is_empty());
+    node.host.lacks_phones.store(false, Ordering::Relaxed);
+    eventually("the end of the wait", || node.accounts.0.progress.borrow().admits_pages().then_some(())).await;
+    assert_eq!(node.accounts.claim_due_refreshes(HOUR, 1).await.unwrap().len(), 1);
+}
+
 fn room(group: &str) -> (BareJid, Arc<ClientRoom>) {
     let clients = RoomClients { groups: [(group.into(), Affiliation::Member)].into(), ..RoomClients::default() };
     let room = ClientRoom { title: "".into(), clients, affiliations: [].into(), open: false, is_for_everybody: false };
