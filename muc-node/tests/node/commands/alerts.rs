@@ -208,6 +208,8 @@ async fn retention_keeps_the_message_of_an_alert_until_its_end() -> Result<()> {
     }
     // The first pass after a start comes sooner than the others.
     site.start().await;
+    // Retention spares the output that the last run had not confirmed, until a client connects.
+    drop(site.say("four").await);
     let log = site.wait_until("log ops", |log| !log.contains("before")).await;
     assert!(log.contains("[FIRING:1]"), "{log}");
 
