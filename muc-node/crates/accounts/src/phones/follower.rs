@@ -17,6 +17,8 @@ use crate::{Accounts, Result, address};
 
 /// How long pages wait after a start for the first comparison. A restored store may have topics that have ended since.
 const MAX_COMPARISON_WAIT: Duration = Duration::from_secs(5);
+/// The time for the rooms to store the memberships that the first comparison has ended. A waiting page checks those.
+const SETTLE_TIME: Duration = Duration::from_secs(1);
 const REVIEW_INTERVAL: Duration = Duration::from_secs(1);
 /// Each site asks for a login this much later than the one before it in the list, so that a person is asked once.
 const REQUEST_DELAY: Duration = Duration::from_secs(10);
@@ -47,6 +49,7 @@ pub struct CheckedPhones {
 pub(crate) struct Follower {
     /// The phones that have a check and are not barred.
     checked: Phones,
+    has_received: bool,
     /// In monotonic time, like `review_due`. `None` before the first poll.
     wait_until: Option<Duration>,
     review_due: Duration,
@@ -85,8 +88,10 @@ impl Follower {
             }
         }
         let news = accounts.0.host.exchange_phones(changed, is_complete).await;
+        self.has_received |= !news.received.is_empty();
         if news.is_current {
-            self.wait_until = Some(Duration::ZERO);
+            let settled_at = if self.has_received { clock::now().mono + SETTLE_TIME } else { Duration::ZERO };
+            self.wait_until = self.wait_until.min(Some(settled_at));
         }
         news.received
     }
