@@ -134,9 +134,10 @@ async fn message_of_a_ship_that_returns_after_the_hub_s_recovery_reaches_every_s
     fleet.heal(HUB, TUG);
     // The audit would follow by itself within five minutes.
     tug.wait_for("peer check hub", "✓ rooms").await;
-    for site in [hub, ship] {
-        expect_marked(site, "only the tug has this").await;
-    }
+    expect_marked(hub, "only the tug has this").await;
+    // A hub without a standby withholds what its audit has fetched.
+    hub.ok("recover --release ship.lit").await;
+    expect_marked(ship, "only the tug has this").await;
 }
 
 #[tokio::test]

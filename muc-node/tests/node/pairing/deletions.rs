@@ -101,6 +101,7 @@ async fn messages_that_a_backlog_has_displaced_neither_return_nor_page_again() -
     alice.mark_alert(&hub.room("ops"), "acknowledged", &open[0].scope).await?;
     hub.wait_until("alerts ops", str::is_empty).await;
     alice.close().await?;
+    ship.wait_for_finding("status", "PeerUnreachable").await;
     fleet.heal(HUB, SHIP);
     expect_marked(hub, "backlog11").await;
     expect_trimmed(hub, 10).await;
