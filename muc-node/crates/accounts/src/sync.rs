@@ -8,7 +8,7 @@ use jid::BareJid;
 use tokio::time::sleep;
 use warren_model::people::Names;
 use warren_model::phone::Phones;
-use warren_model::{Blocklists, ClientSettings, Group, Secret};
+use warren_model::{Blocklists, ClientSettings, Group, Secret, UnixMs};
 use warren_os::clock;
 use warren_store::StoreError;
 use warren_store::accounts::{AccountRow, BookmarkedRoom, Meta, Snapshot};
@@ -46,6 +46,8 @@ pub(super) struct Progress {
     pub lost_topics: BTreeSet<String>,
     /// See [`phones::Follower::is_waiting`].
     awaits_phones: bool,
+    /// See [`phones::Follower::alone_since`].
+    pub alone_since: Option<UnixMs>,
 }
 
 impl Progress {
@@ -195,9 +197,15 @@ impl Follower {
         }
         let Meta { version, last_deletion, .. } = changes.meta;
         let received = self.phones.exchange(accounts, changes.phones, changes.is_complete, &settings).await;
-        let awaits_phones = self.phones.is_waiting();
-        self.progress =
-            Progress { settings: Some(settings.clone()), version, last_deletion, people, lost_topics, awaits_phones };
+        self.progress = Progress {
+            settings: Some(settings.clone()),
+            version,
+            last_deletion,
+            people,
+            lost_topics,
+            awaits_phones: self.phones.is_waiting(),
+            alone_since: self.phones.alone_since(),
+        };
         accounts.0.progress.send_replace(self.progress.clone());
 
         if !received.is_empty() {

@@ -98,7 +98,7 @@ impl Accounts {
     /// Claims up to `max` accounts whose refresh is due. No other node claims them for the time `lease`, because a
     /// provider may revoke a refresh token that is used twice.
     pub async fn claim_due_refreshes(&self, lease: Duration, max: usize) -> Result<Vec<DueRefresh>> {
-        // Only the equal sites can show that a restored token is outdated. Until then, its rejection would end the pages.
+        // Only the equal sites can show that a restored token is outdated.
         if !self.0.progress.borrow().admits_pages() {
             return Ok(Vec::new());
         }
@@ -128,6 +128,7 @@ impl Accounts {
         let settings = self.current_settings()?;
         let name = due.username.clone();
         let used_token = due.refresh_token.clone();
+        let alone_since = self.0.progress.borrow().alone_since;
         self.write(move |tx| {
             let row = tx.account(&name)?.filter(|row| row.refresh_token.as_ref() == Some(&used_token));
             let Some(mut row) = row else { return Ok(TokenFate::Kept) };
@@ -154,7 +155,7 @@ impl Accounts {
                     let since = rejected_since.unwrap_or(now);
                     row.refresh_token = refresh_token.or(row.refresh_token);
                     if rejected_since.is_none() {
-                        publish::reject(tx, &before, &settings)?;
+                        publish::reject(tx, &before, &settings, alone_since)?;
                     }
                     suspend(tx, &mut row)?;
                     tx.set_rejected_since(&name, Some(since))?;

@@ -52,6 +52,7 @@ pub(crate) struct Follower {
     has_received: bool,
     /// In monotonic time, like `review_due`. `None` before the first poll.
     wait_until: Option<Duration>,
+    alone_since: Option<UnixMs>,
     review_due: Duration,
     reported: CheckedPhones,
 }
@@ -60,6 +61,11 @@ impl Follower {
     /// Whether pages must wait for the first comparison.
     pub fn is_waiting(&self) -> bool {
         self.wait_until.is_some_and(|until| clock::now().mono < until)
+    }
+
+    /// The time of the first poll, unless the store has caught up with an equal site since.
+    pub fn alone_since(&self) -> Option<UnixMs> {
+        self.alone_since
     }
 
     /// Takes the changes of the store, or all its phones if `is_complete`, and returns the phones that have arrived.
@@ -76,6 +82,7 @@ impl Follower {
         if self.wait_until.is_none() {
             let has_topics = changed.values().any(|phone| phone.subscription().is_some());
             self.wait_until = Some(if has_topics { clock::now().mono + MAX_COMPARISON_WAIT } else { Duration::ZERO });
+            self.alone_since = Some(clock::wall());
         }
         if settings.service.equal_sites.is_none() {
             return Phones::new();
@@ -92,6 +99,7 @@ impl Follower {
         if news.is_current {
             let settled_at = if self.has_received { clock::now().mono + SETTLE_TIME } else { Duration::ZERO };
             self.wait_until = self.wait_until.min(Some(settled_at));
+            self.alone_since = None;
         }
         news.received
     }

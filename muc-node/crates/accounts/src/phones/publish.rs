@@ -18,6 +18,9 @@ type Result<T = ()> = std::result::Result<T, StoreError>;
 
 /// The most bytes in each of a check's two lists of groups. A phone then fits into one request.
 const MAX_GROUP_BYTES: usize = 2 << 10;
+/// The `due` of a check whose site has been rejected with a token that may come from a backup. The login counts as lost,
+/// and any later check replaces it.
+const DOUBTED: Reverse<UnixMs> = Reverse(UnixMs(0));
 
 /// Stores the result of `change`, if it differs.
 pub(super) fn update(tx: &mut Transaction<'_>, name: &str, change: impl FnOnce(&mut Phone)) -> Result {
@@ -186,8 +189,14 @@ fn confirm(
     })
 }
 
-/// Records the provider's first rejection of an account, whose row is still unchanged.
-pub(crate) fn reject(tx: &mut Transaction<'_>, row: &AccountRow, settings: &ClientSettings) -> Result {
+/// Records the provider's first rejection of an account, whose row is still unchanged. `alone_since` is the node's start,
+/// unless it has caught up with an equal site since.
+pub(crate) fn reject(
+    tx: &mut Transaction<'_>,
+    row: &AccountRow,
+    settings: &ClientSettings,
+    alone_since: Option<UnixMs>,
+) -> Result {
     let now = clock::wall();
     update(tx, &row.name, |phone| {
         if !is_in_scope(phone, row, settings) {
@@ -196,15 +205,33 @@ pub(crate) fn reject(tx: &mut Transaction<'_>, row: &AccountRow, settings: &Clie
         let Some(check) = phone.check_mut() else { return };
         // A restored site has a token that it has used and replaced since. That rejection says nothing about the person,
         // so it does not count against a later check by this same site.
-        if *check.site != *settings.service.domain {
-            check.at = next_version(check.at, now);
-        } else if row.valid_until.is_some_and(|until| until < check.due.0) {
+        let is_own = *check.site == *settings.service.domain;
+        if is_own && row.valid_until.is_some_and(|until| until < check.due.0) {
             return;
         }
-        check.is_rejected = true;
-        check.due = Reverse(now);
-        check.asked_at = None;
+        // Only an equal site can know of such a check, unless this site has renewed its token since the start.
+        if alone_since.is_some_and(|start| !is_own || check.at < start) {
+            check.due = DOUBTED;
+            return;
+        }
+        if !is_own {
+            check.at = next_version(check.at, now);
+        }
+        mark_rejected(check, now);
     })
+}
+
+/// Call this with a merged phone. A doubted check that has survived the merge is the latest, so its token was too.
+pub(super) fn confirm_rejection(phone: &mut Phone) {
+    if let Some(check) = phone.check_mut().filter(|check| check.due == DOUBTED && !check.is_rejected) {
+        mark_rejected(check, clock::wall());
+    }
+}
+
+fn mark_rejected(check: &mut Check, now: UnixMs) {
+    check.is_rejected = true;
+    check.due = Reverse(now);
+    check.asked_at = None;
 }
 
 /// `None` unless the account logs in through the provider. `left` has the groups that it has just lost.

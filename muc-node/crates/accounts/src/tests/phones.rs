@@ -10,6 +10,7 @@ use warren_model::{
 };
 
 use super::*;
+use crate::sync::Progress;
 
 const NTFY: &str = "https://ntfy.example.org";
 const MINUTE: Duration = Duration::from_mins(1);
@@ -92,6 +93,15 @@ impl Member {
         east.subscribe().await;
         west.follow(&east).await;
         (east, west)
+    }
+
+    /// Restarts the node while no equal site is reachable, and waits until it refreshes logins again.
+    async fn restart_alone(self) -> Self {
+        let Self { node, site } = self;
+        drop(node);
+        let node = site.node_with(Recorder { lacks_phones: true.into(), ..Recorder::default() });
+        node.accounts.0.progress.subscribe().wait_for(Progress::admits_pages).await.unwrap();
+        Self { node, site }
     }
 
     async fn log_in(&self, subject: &str, groups: &[&str]) -> Account {
@@ -289,6 +299,45 @@ async fn rejection_of_a_restored_token_counts_as_a_lost_login_in_either_order() 
         assert_eq!([restored.pages().await.len(), west.pages().await.len()], [1, 1]);
         west.await_report(|report| &report.unconfirmed).await;
     }
+}
+
+#[tokio::test]
+async fn restored_site_that_is_cut_off_pages_although_its_token_is_rejected() {
+    let (east, west) = Member::pair().await;
+    let mut after_backup = east.phones().await;
+    let check = after_backup.values_mut().find_map(Phone::check_mut).unwrap();
+    check.at = check.at.plus(Duration::from_millis(1));
+    west.receive(after_backup).await;
+
+    let east = east.restart_alone().await;
+    east.refresh(rejected()).await;
+    assert_eq!(east.pages().await.len(), 1);
+    assert_eq!(east.node.members(&sre()), ["ann"]);
+    assert!(matches!(east.session().await, Err(Error::Expired(_))));
+    east.await_report(|report| &report.unconfirmed).await;
+
+    west.follow(&east).await;
+    east.follow(&west).await;
+    assert_eq!([east.pages().await.len(), west.pages().await.len()], [1, 1]);
+}
+
+#[tokio::test]
+async fn rejection_on_a_site_that_is_cut_off_counts_once_a_peer_has_no_later_check() {
+    let (east, west) = Member::pair().await;
+    let east = east.restart_alone().await;
+    east.refresh(rejected()).await;
+    west.follow(&east).await;
+    east.follow(&west).await;
+    assert!(east.pages().await.is_empty() && west.pages().await.is_empty());
+}
+
+#[tokio::test]
+async fn rejection_of_a_renewed_token_counts_at_once_on_a_site_that_is_cut_off() {
+    let (east, _) = Member::pair().await;
+    let east = east.restart_alone().await;
+    east.refresh(verified(&["sre"], Some("next"))).await;
+    east.refresh(rejected()).await;
+    assert!(east.pages().await.is_empty());
 }
 
 #[tokio::test]
