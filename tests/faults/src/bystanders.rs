@@ -6,7 +6,7 @@ use std::{
 };
 
 use anyhow::{Context, Result, ensure};
-use tokio::time::{interval, sleep};
+use tokio::time::{Instant, interval, sleep};
 use warren_testkit::{
     node::{Config, Node},
     peers::{Site, World, world::PASSWORD},
@@ -25,11 +25,11 @@ const MESSAGE_INTERVAL: Duration = Duration::from_millis(20);
 /// How long the users keep chatting after the attack, to include its delayed effects.
 const COOLDOWN: Duration = Duration::from_millis(1_500);
 
-/// The CPU time that the node may use during an attack. Unlike a latency, it does not grow on a busy machine.
-const MAX_CPU_TIME: Duration = Duration::from_secs(3);
+/// How long the users chat before the attack. That measures what their chat costs on this machine.
+const CALM_TIME: Duration = Duration::from_secs(4);
 
-/// The further CPU time for each of the users' messages. They send more if the attack takes longer.
-const CPU_TIME_PER_MESSAGE: Duration = Duration::from_millis(1);
+/// An attack may cost the node as much CPU time as this much of the users' chat.
+const MAX_ATTACK_COST: Duration = Duration::from_mins(2);
 
 /// The service `rooms.wonderland.lit`, with Prosody users chatting in some of its rooms.
 #[derive(Debug)]
@@ -86,23 +86,30 @@ impl Bystanders {
     /// # Errors
     /// Fails if the users are affected, or if `attack` itself fails.
     pub async fn check_unaffected_by(&self, attack: impl Future<Output = Result<()>>) -> Result<()> {
-        let cpu_before = self.node.cpu_time()?;
-        let mut outcome = Ok(());
-        let attack = async {
-            outcome = attack.await;
-            sleep(COOLDOWN).await;
-        };
-        let messages = self.chat_during(attack).await.with_context(|| self.node.report())?;
-        outcome.context("the attack could not be carried out")?;
+        let mut cost = Ok(Duration::ZERO);
+        self.chat_during(async { cost = self.cost_of(attack).await }).await.with_context(|| self.node.report())?;
+        let cost = cost?;
         if self.world.node_s2s(Site::Wonderland).is_none() {
             let connects = self.metric("warren_link_connects_total").await?;
             ensure!(connects == 1, "the component connected {connects} times\n{}", self.node.report());
         }
-        let cpu = self.node.cpu_time()?.saturating_sub(cpu_before);
-        warren_testkit::figure!("the node's CPU time during the attack: {cpu:.2?}, with {messages} messages");
-        let limit = MAX_CPU_TIME + CPU_TIME_PER_MESSAGE * u32::try_from(messages)?;
-        ensure!(cpu <= limit, "the attack cost the node {cpu:.1?} of CPU time");
+        warren_testkit::figure!("the attack cost the node as much CPU time as {cost:.1?} of chat");
+        ensure!(cost <= MAX_ATTACK_COST, "the attack cost the node as much CPU time as {cost:.1?} of chat");
         Ok(())
+    }
+
+    /// Runs `attack`, and returns the duration of chat that costs the node as much CPU time.
+    async fn cost_of(&self, attack: impl Future<Output = Result<()>>) -> Result<Duration> {
+        let read_clocks = || self.node.cpu_time().map(|cpu| (cpu, Instant::now()));
+        let (initial_cpu, started_at) = read_clocks()?;
+        sleep(CALM_TIME).await;
+        let (calm_cpu, attacked_at) = read_clocks()?;
+        ensure!(calm_cpu > initial_cpu, "the users' chat cost no measurable CPU time");
+        attack.await.context("the attack could not be carried out")?;
+        sleep(COOLDOWN).await;
+        let (final_cpu, ended_at) = read_clocks()?;
+        let ratio = final_cpu.saturating_sub(calm_cpu).div_duration_f64(calm_cpu.saturating_sub(initial_cpu));
+        Ok((attacked_at - started_at).mul_f64(ratio).saturating_sub(ended_at - attacked_at))
     }
 
     /// Returns the value of one of the node's metrics, which may lag by up to a second.
@@ -113,8 +120,8 @@ impl Bystanders {
         self.node.metric(name).await
     }
 
-    /// Sends messages from each user in turn until `task` completes, then verifies every delivery. Returns their number.
-    async fn chat_during(&self, task: impl Future<Output = ()>) -> Result<usize> {
+    /// Sends messages from each user in turn until `task` completes, then verifies every delivery.
+    async fn chat_during(&self, task: impl Future<Output = ()>) -> Result<()> {
         let mut sent: Vec<(String, usize)> = Vec::new();
         let mut ticker = interval(MESSAGE_INTERVAL);
         tokio::pin!(task);
@@ -166,7 +173,7 @@ impl Bystanders {
             ensure!(record.bounced.is_empty(), "{} received errors: {:?}", client.name, record.bounced);
             ensure!(record.rejoins == 0, "{} had to rejoin: {:?}", client.name, record.ping_results);
         }
-        Ok(sent.len())
+        Ok(())
     }
 }
 
