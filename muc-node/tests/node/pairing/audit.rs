@@ -154,8 +154,11 @@ async fn released_ship_that_was_offline_shows_and_pages_a_message_that_the_lost_
     send_urgent(&mut sender, &room, "#mayday").await?;
     expect_marked(&fleet.sites[HUB], "mayday").await;
     fleet.sites[SHIP].wait_for(&format!("delivery {}", fleet.sites[SHIP].room("ops")), "stored").await;
+    // A ship that joins before the recovery sends its own messages as new ones, which the hub does not withhold.
+    fleet.cut(HUB, SHIP);
     rebuild(&mut fleet.sites[HUB]).await;
     fleet.sites[HUB].ok("recover --trust ship.lit").await;
+    fleet.heal(HUB, SHIP);
     expect_marked(&fleet.sites[HUB], "mayday").await;
     fleet.heal(HUB, TUG);
     fleet.sites[HUB].wait_for_finding("status", "HistoryWithheld").await;

@@ -228,10 +228,11 @@ async fn restored_site_whose_clock_is_behind_reuses_no_message_id() -> Result<()
     ship.start().await;
     ship.back_up().await;
     ship.start().await;
-    for body in &bodies[..5] {
-        drop(ship.say(body).await);
+    // A link counts as slow until it is measured, so a message could overtake one that is still waiting.
+    for count in 1..=5 {
+        drop(ship.say(bodies[count - 1]).await);
+        hub.expect_once("ops", &bodies[..count]).await;
     }
-    hub.expect_once("ops", &bodies[..5]).await;
 
     fleet.cut(HUB, SHIP);
     let ship = &mut fleet.sites[SHIP];
