@@ -10,8 +10,6 @@ mod link;
 pub(crate) mod probe;
 
 use std::collections::BTreeMap;
-use std::future::poll_fn;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -307,20 +305,15 @@ impl Driver {
                 None => std::future::pending().await,
             }
         };
-        let has_mesh = self.cluster.is_some();
-        let input = async {
-            tokio::select! {
-                answer = self.store_results.recv() => self.next_store_result = Some(answer.ok_or(Fatal::StoreChannelClosed)?),
-                () = link => {}
-                () = self.direct.wait(reading, has_direct_output) => {}
-                Some(call) = self.calls.recv() => self.next_control_call = Some(call),
-                event = next_event(self.cluster.as_mut()) => self.next_cluster_event = Some(event),
-                () = sleep_until(Instant::now() + due) => {}
-            }
-            Ok(())
-        };
-        // The mesh's tasks share this thread, and must run even while some input is always ready.
-        if has_mesh { yield_if_ready(input).await } else { input.await }
+        tokio::select! {
+            answer = self.store_results.recv() => self.next_store_result = Some(answer.ok_or(Fatal::StoreChannelClosed)?),
+            () = link => {}
+            () = self.direct.wait(reading, has_direct_output) => {}
+            Some(call) = self.calls.recv() => self.next_control_call = Some(call),
+            event = next_event(self.cluster.as_mut()) => self.next_cluster_event = Some(event),
+            () = sleep_until(Instant::now() + due) => {}
+        }
+        Ok(())
     }
 
     /// Handles every input that is ready, then writes the output.
@@ -420,32 +413,5 @@ async fn next_event(cluster: Option<&mut Cluster>) -> ClusterEvent {
     match cluster {
         Some(cluster) => cluster.wait().await,
         None => std::future::pending().await,
-    }
-}
-
-/// Awaits `future`, and yields to the runtime if it has not had to wait.
-async fn yield_if_ready<T>(future: impl Future<Output = T>) -> T {
-    let mut future = pin!(future);
-    let mut polls = 0_u32;
-    let output = poll_fn(|cx| {
-        polls += 1;
-        future.as_mut().poll(cx)
-    })
-    .await;
-    if polls == 1 {
-        tokio::task::yield_now().await;
-    }
-    output
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn other_tasks_run_although_the_input_is_ready() {
-        let task = tokio::spawn(async {});
-        yield_if_ready(async {}).await;
-        assert!(task.is_finished());
     }
 }

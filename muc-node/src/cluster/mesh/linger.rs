@@ -1,7 +1,7 @@
 //! Coalesces the frames that a busy node sends to other nodes.
 //!
-//! Each send wakes the receiving node. That costs more than handling a frame, so a busy node
-//! sends many frames at once. A quiet node adds no delay.
+//! Each send wakes one thread on this node and two on the receiving node. That costs more than handling a frame, so a
+//! busy node sends many frames at once. A quiet node adds no delay.
 
 use std::time::Duration;
 

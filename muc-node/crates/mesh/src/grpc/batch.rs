@@ -1,4 +1,5 @@
-//! Packs many mesh frames into one gRPC message, called a *batch*. The receiver decodes each frame only when it takes it.
+//! Packs many mesh frames into one gRPC message, called a *batch*. The thread that produces the frames encodes them,
+//! and the thread that consumes them decodes them. The networking threads in between therefore only copy bytes.
 
 use bytes::Bytes;
 use prost::Message as _;

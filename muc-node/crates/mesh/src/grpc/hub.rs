@@ -73,7 +73,8 @@ impl Flow {
     }
 }
 
-/// Frames, each with its encoded size. They pass between tasks as a list, so that the other task is woken only once.
+/// Frames, each with its encoded size. They pass between threads as a list, so that the other thread is woken only
+/// once.
 pub(super) type Frames = Vec<(proto::Frame, usize)>;
 /// The sending half of a session's outbound queue.
 pub(super) type FrameSender = UnboundedSender<Frames>;

@@ -1,15 +1,16 @@
-//! Runs the sessions with the cluster's other nodes as tasks of the caller's runtime. On the event loop's thread, a frame
-//! then needs no context switch between the socket and the core.
+//! Runs the sessions with the cluster's other nodes on a dedicated thread, which keeps TLS work off the event loop.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
+use std::thread;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
+use tokio::runtime::Builder;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
-use tokio::task::{AbortHandle, JoinHandle, JoinSet};
+use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 use tonic::service::Routes;
 use warren_model::Incarnation;
@@ -71,8 +72,8 @@ impl PeerOptions {
 /// The sessions with all other nodes of the cluster. Dropping it ends them immediately.
 pub struct Peers {
     hub: Arc<Hub>,
-    stop: oneshot::Sender<()>,
-    supervisor: JoinHandle<()>,
+    stop: Option<oneshot::Sender<()>>,
+    stopped: Option<oneshot::Receiver<()>>,
 }
 
 impl std::fmt::Debug for Peers {
@@ -82,16 +83,20 @@ impl std::fmt::Debug for Peers {
 }
 
 impl Peers {
-    /// Starts listening on the current runtime. No session is accepted before [`Peers::set`] is called.
+    /// Starts listening on a thread named "mesh". No session is accepted before [`Peers::set`] is called.
     ///
     /// # Errors
-    /// Fails if the listener cannot be registered.
+    /// Fails if the thread or its runtime cannot be created, or the listener cannot be registered.
     pub fn start(options: PeerOptions) -> io::Result<(Self, Events)> {
+        let runtime = Builder::new_current_thread().enable_all().build()?;
         options.listener.set_nonblocking(true)?;
+        let entered = runtime.enter();
         let listener = TcpListener::from_std(options.listener)?;
+        drop(entered);
         let identity = Identity { me: options.me, node: options.node, site: options.site };
         let (hub, events, endings) = Hub::new(options.max_queued);
         let (stop, stopping) = oneshot::channel();
+        let (ended, stopped) = oneshot::channel();
         let main = Supervisor {
             hub: hub.clone(),
             identity: Arc::new(identity),
@@ -101,8 +106,12 @@ impl Peers {
             dialers: BTreeMap::new(),
             probes: BTreeMap::new(),
         };
-        let supervisor = tokio::spawn(main.run(listener, options.server, options.routes, endings, stopping));
-        Ok((Self { hub, stop, supervisor }, events))
+        // When the thread exits, its runtime drops all tasks and their connections.
+        thread::Builder::new().name("mesh".to_owned()).spawn(move || {
+            runtime.block_on(main.run(listener, options.server, options.routes, endings, stopping));
+            drop(ended);
+        })?;
+        Ok((Self { hub, stop: Some(stop), stopped: Some(stopped) }, events))
     }
 
     /// Sets the nodes to connect to, and their addresses (`HOST:PORT`). Pass all active nodes of the cluster except
@@ -124,9 +133,13 @@ impl Peers {
     }
 
     /// Flushes the queued frames for at most a second, and then ends all sessions.
-    pub async fn shutdown(self) {
-        let _ = self.stop.send(());
-        drop(self.supervisor.await);
+    pub async fn shutdown(mut self) {
+        if let Some(stop) = self.stop.take() {
+            let _ = stop.send(());
+        }
+        if let Some(stopped) = self.stopped.take() {
+            drop(stopped.await);
+        }
     }
 }
 

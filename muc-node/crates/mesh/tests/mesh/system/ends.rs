@@ -139,7 +139,6 @@ async fn send_queue_overflow_ends_the_session() {
         if let Some(event) = a.events.try_recv() {
             break event;
         }
-        sleep(Duration::from_millis(2)).await;
     };
     assert_eq!(ended, Event::Disconnected(HIGH));
     let numbers = b.receive_until_disconnect(LOW).await;
