@@ -18,8 +18,8 @@ type Result<T = ()> = std::result::Result<T, StoreError>;
 
 /// The most bytes in each of a check's two lists of groups. A phone then fits into one request.
 const MAX_GROUP_BYTES: usize = 2 << 10;
-/// The `due` of a check whose site has been rejected with a token that may come from a backup. The login counts as lost,
-/// and any later check replaces it.
+/// A check gets this `due` if the provider has rejected a token that may come from a backup. Pages continue, as for a
+/// lost login, until a later check replaces it or [`confirm_rejection`] ends them.
 const DOUBTED: Reverse<UnixMs> = Reverse(UnixMs(0));
 
 /// Stores the result of `change`, if it differs.
@@ -209,7 +209,7 @@ pub(crate) fn reject(
         if is_own && row.valid_until.is_some_and(|until| until < check.due.0) {
             return;
         }
-        // Only an equal site can know of such a check, unless this site has renewed its token since the start.
+        // A restore may also have lost that later check. Only an equal site can tell, unless the check follows the start.
         if alone_since.is_some_and(|start| !is_own || check.at < start) {
             check.due = DOUBTED;
             return;
