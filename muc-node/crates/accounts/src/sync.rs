@@ -212,6 +212,7 @@ impl Follower {
             // A failure has been logged, and the node keeps the phones for the next poll.
             drop(accounts.store_phones(received, settings.clone()).await);
         }
+        self.phones.confirm_rejections(accounts, &settings).await;
         self.phones.review(accounts, &settings).await;
 
         self.follow_bookmarked_rooms(accounts).await?;

@@ -9,7 +9,7 @@ use warren_model::{ClientSettings, Secret};
 use warren_os::clock;
 use warren_store::accounts::{AccountKind, AccountRow, Transaction};
 
-use super::publish::{adopt_topic, confirm_rejection, update};
+use super::publish::{adopt_topic, update};
 use super::{NEVER_VALID, is_in_scope, is_shared_kind, is_stand_in, load};
 use crate::deletion::{hash, is_reserved};
 use crate::login::salt_of;
@@ -26,10 +26,7 @@ pub(super) fn merge(tx: &mut Transaction<'_>, phones: &Phones, settings: &Client
     let mut names_by_hash = HashMap::new();
     for (name_hash, phone) in phones {
         let old = stored.get(name_hash).cloned().unwrap_or_default();
-        let mut new = old.merged(phone);
-        if new != old {
-            confirm_rejection(&mut new);
-        }
+        let new = old.merged(phone);
         tx.put_phone(name_hash, &new)?;
         let owner = new.subscription().or(old.subscription()).map(|shared| shared.user.clone());
         if owner.is_none() && names_by_hash.is_empty() {

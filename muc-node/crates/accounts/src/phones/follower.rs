@@ -5,13 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use warren_model::notification::Notification;
-use warren_model::phone::{Check, Phones};
+use warren_model::phone::{Check, Phone, Phones};
 use warren_model::push::{Push, Target};
 use warren_model::{ClientSettings, Secret, UnixMs};
 use warren_os::clock;
 
 use super::apply::merge;
-use super::publish::update;
+use super::publish::{confirm_rejection, is_doubted, is_known_as_latest, update};
 use super::{is_in_scope, load};
 use crate::{Accounts, Result, address};
 
@@ -49,6 +49,8 @@ pub struct CheckedPhones {
 pub(crate) struct Follower {
     /// The phones that have a check and are not barred.
     checked: Phones,
+    /// The keys of those whose rejection is in doubt, each with the monotonic time at which the node has read that.
+    doubted: BTreeMap<String, Duration>,
     has_received: bool,
     /// In monotonic time, like `review_due`. `None` before the first poll.
     wait_until: Option<Duration>,
@@ -78,6 +80,7 @@ impl Follower {
     ) -> Phones {
         if is_complete {
             self.checked.clear();
+            self.doubted.clear();
         }
         if self.wait_until.is_none() {
             let has_topics = changed.values().any(|phone| phone.subscription().is_some());
@@ -93,6 +96,11 @@ impl Follower {
             } else {
                 self.checked.remove(key);
             }
+            if self.checked.get(key).and_then(Phone::check).is_some_and(is_doubted) {
+                self.doubted.entry(key.clone()).or_insert_with(|| clock::now().mono);
+            } else {
+                self.doubted.remove(key);
+            }
         }
         let news = accounts.0.host.exchange_phones(changed, is_complete).await;
         self.has_received |= !news.received.is_empty();
@@ -104,6 +112,22 @@ impl Follower {
         news.received
     }
 
+    /// Settles the rejections that another node or site has doubted. Only a site's leader compares phones with its peers.
+    pub async fn confirm_rejections(&self, accounts: &Accounts, settings: &ClientSettings) {
+        let doubted = self.doubted.keys().filter_map(|key| self.checked.get(key)?.subscription());
+        let latest: Vec<_> = doubted
+            .filter_map(|shared| Some((&shared.user, shared.check.as_ref()?)))
+            .filter(|(_, check)| is_known_as_latest(check, settings, self.alone_since))
+            .map(|(name, check)| (name.clone(), check.at))
+            .collect();
+        if !latest.is_empty() {
+            let written = accounts
+                .write(move |tx| Ok(latest.iter().try_for_each(|(name, at)| confirm_rejection(tx, name, *at))?));
+            // A failure has been logged, and the next poll retries.
+            drop(written.await);
+        }
+    }
+
     /// Reports whose logins no site checks, and asks those people to log in.
     pub async fn review(&mut self, accounts: &Accounts, settings: &Arc<ClientSettings>) {
         let now = clock::now();
@@ -113,7 +137,7 @@ impl Follower {
         self.review_due = now.mono + REVIEW_INTERVAL;
         let refresh_interval = settings.clients.oidc.as_ref().map_or(Duration::MAX, |oidc| oidc.refresh_interval);
         let mut report = CheckedPhones::default();
-        for phone in self.checked.values() {
+        for (key, phone) in &self.checked {
             let (Some(shared), Some(check)) = (phone.subscription(), phone.check()) else { continue };
             let names = if now.wall < check.due.0 {
                 if now.wall.since(check.at) <= refresh_interval {
@@ -129,7 +153,9 @@ impl Follower {
                 &mut report.unconfirmed
             };
             names.insert(shared.user.clone());
-            if is_request_due(check, settings, now.wall) {
+            // The leader may be about to confirm the rejection, which has a request of its own.
+            let is_unsettled = self.doubted.get(key).is_some_and(|read_at| now.mono < *read_at + REQUEST_DELAY);
+            if !is_unsettled && is_request_due(check, settings, now.wall) {
                 // A failure has been logged, and the next review retries.
                 drop(accounts.request_login(shared.user.clone(), settings.clone()).await);
             }

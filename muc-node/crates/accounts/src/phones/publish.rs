@@ -209,8 +209,7 @@ pub(crate) fn reject(
         if is_own && row.valid_until.is_some_and(|until| until < check.due.0) {
             return;
         }
-        // A restore may also have lost that later check. Only an equal site can tell, unless the check follows the start.
-        if alone_since.is_some_and(|start| !is_own || check.at < start) {
+        if !is_known_as_latest(check, settings, alone_since) {
             check.due = DOUBTED;
             return;
         }
@@ -221,11 +220,22 @@ pub(crate) fn reject(
     })
 }
 
-/// Call this with a merged phone. A doubted check that has survived the merge is the latest, so its token was too.
-pub(super) fn confirm_rejection(phone: &mut Phone) {
-    if let Some(check) = phone.check_mut().filter(|check| check.due == DOUBTED && !check.is_rejected) {
-        mark_rejected(check, clock::wall());
-    }
+/// A restore may have lost a later check. Only an equal site can tell, unless the check follows the node's start.
+pub(super) fn is_known_as_latest(check: &Check, settings: &ClientSettings, alone_since: Option<UnixMs>) -> bool {
+    alone_since.is_none_or(|start| *check.site == *settings.service.domain && start <= check.at)
+}
+
+pub(super) fn is_doubted(check: &Check) -> bool {
+    check.due == DOUBTED && !check.is_rejected
+}
+
+/// Call this if the doubted check of the time `at` is the latest. The rejected token then was too.
+pub(super) fn confirm_rejection(tx: &mut Transaction<'_>, name: &str, at: UnixMs) -> Result {
+    update(tx, name, |phone| {
+        if let Some(check) = phone.check_mut().filter(|check| check.at == at && is_doubted(check)) {
+            mark_rejected(check, clock::wall());
+        }
+    })
 }
 
 fn mark_rejected(check: &mut Check, now: UnixMs) {

@@ -327,8 +327,20 @@ async fn rejection_on_a_site_that_is_cut_off_counts_once_a_peer_has_no_later_che
     let east = east.restart_alone().await;
     east.refresh(rejected()).await;
     west.follow(&east).await;
+    west.await_report(|report| &report.expired).await;
     east.follow(&west).await;
     assert!(east.pages().await.is_empty() && west.pages().await.is_empty());
+}
+
+#[tokio::test]
+async fn rejection_on_any_node_counts_without_a_peer_if_the_leader_has_compared_the_phones() {
+    let (east, _) = Member::pair().await;
+    let other = east.site.node_with(Recorder { lacks_phones: true.into(), ..Recorder::default() });
+    other.accounts.0.progress.subscribe().wait_for(Progress::admits_pages).await.unwrap();
+    let due = other.accounts.claim_due_refreshes(HOUR, 1).await.unwrap();
+    other.accounts.finish_refresh(&due[0], rejected()).await.unwrap();
+    east.await_report(|report| &report.expired).await;
+    assert!(east.pages().await.is_empty());
 }
 
 #[tokio::test]
