@@ -3,7 +3,7 @@
 use warren_testkit::peers::Ca;
 use warren_testkit::site::{SERVICE_FILE, manifest};
 
-use super::company::{ALL, Company, EAST, NORTH, ROOM_FILE, WEST, certify, expect_stored, others};
+use super::company::{ALL, Company, EAST, NORTH, ROOM_FILE, WEST, certify, expect_clean_status, expect_stored, others};
 
 /// Starts all sites, and lets `outsider` write apart from the others.
 async fn talk_apart(company: &mut Company, outsider: usize) {
@@ -42,7 +42,27 @@ async fn room_of_another_tenant_neither_sends_nor_receives() {
         talk_apart(&mut company, outsider).await;
         company.site(EAST).node().wait_for_log("differ in their namespace").await;
         expect_apart(&mut company, outsider).await;
+        expect_clean_status(company.site(EAST)).await;
     }
+}
+
+#[tokio::test]
+async fn room_that_is_handed_to_another_tenant_reports_no_outage() {
+    let company = Company::running().await;
+    let east = company.site(EAST);
+    east.edit(ROOM_FILE, "deletionPolicy: Destroy", "deletionPolicy: Retain");
+    east.ok("reload").await;
+    let room = east.remove(ROOM_FILE).await.replace("namespace: sre", "namespace: web");
+    east.edit(
+        SERVICE_FILE,
+        "tenants: [{namespace: sre",
+        "handovers: [{room: ops, namespace: web}], tenants: [{namespace: web",
+    );
+    east.write(ROOM_FILE, &room);
+    east.ok("reload").await;
+    east.node().wait_for_log("differ in their namespace").await;
+    east.wait_until("peers", |table| table.matches("Rejected").count() == 2).await;
+    expect_clean_status(east).await;
 }
 
 #[tokio::test]

@@ -46,6 +46,11 @@ impl Joins<'_> {
                 return self.drive_peering(peer, Event::RejoinRequested);
             }
             Some(JoinRefusal::Restriction(mismatch)) => return self.refuse_restriction(peer, mismatch),
+            // A peering from before a handover can never resume, and would count as an outage.
+            Some(reason @ JoinRefusal::OtherRoom) => {
+                self.drive_peering(peer, Event::DownstreamEmpty);
+                return self.room.sender().presence().reject_peer(peer, reason);
+            }
             Some(reason) => return self.room.sender().presence().reject_peer(peer, reason),
             None => {}
         }
