@@ -41,7 +41,7 @@ pub enum Excuse {
     Unshared,
     /// A site has not fetched a message that its retention would delete at once.
     Expired,
-    /// Retention has deleted a file on its route, or a message or a removal on each site that may supply it.
+    /// Retention has deleted a file on its route, or keeps a message or a removal from each site that may supply it.
     TrimmedOnRoute,
 }
 
@@ -182,7 +182,8 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
     let stored = fleet.stored(site);
     // A site talks to a standby or a fallback only while site 0 is away.
     let has_one_source = fleet.shape == Shape::Standby && site > 1 || fleet.shape == Shape::Candidates && site > 0;
-    let supply = self::kept(fleet, fleet.peers_of(site).filter(|peer| !has_one_source || *peer == 0));
+    let suppliers: Vec<_> = fleet.peers_of(site).filter(|peer| !has_one_source || *peer == 0).collect();
+    let supply = self::kept(fleet, suppliers.iter().copied());
     let is_outsider = fleet.outsider == Some(site);
     let is_withheld = is_outsider && fleet.peers_of(site).any(|source| fleet.withheld_from(source).contains(&site));
     let has_forgotten_withdrawal = is_outsider && fleet.losses.contains(&site) && fleet.losses.len() > 1;
@@ -193,8 +194,10 @@ fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSe
         let may_be_removed = fleet.written.get(number).is_some_and(|message| message.is_removed);
         // A site fetches nothing that is older than what its own retention has deleted.
         let has_deleted_any = fleet.shape.is_equal() && fleet.deliberate.deleted_on(site).next().is_some();
+        let is_expired =
+            fleet.deliberate.was_trimmed(*number) || suppliers.iter().any(|peer| fleet.would_delete(*peer, *number));
         let is_out_of_reach = |supply: &BTreeSet<usize>| {
-            fleet.deliberate.was_trimmed(*number) && (!supply.contains(number) || has_deleted_any)
+            is_expired && !supply.contains(number) || has_deleted_any && fleet.deliberate.was_trimmed(*number)
         };
         let [is_message_trimmed, is_removal_trimmed] = [&supply.messages, &supply.removals].map(is_out_of_reach);
         match copies[..] {

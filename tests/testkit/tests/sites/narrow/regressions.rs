@@ -389,3 +389,9 @@ fn own_message_that_retention_has_deleted_stays_deleted_after_the_clock_is_set_b
     check(Equal(3), &[Retain(2, 3), Say(2, 2), RestartBehind(2), Mute(0, 1)]);
     check(Equal(4), &[Retain(2, 3), Say(2, 5), Isolate(1), Say(1, 11), RestartBehind(2)]);
 }
+
+#[test]
+fn ship_lacks_only_what_the_retention_of_its_restored_hub_has_refused() {
+    let before = [Withdraw, Retain(0, 5), Say(1, 0), Say(2, 1), Wait(70_343)];
+    check(Star, &[&before[..], &[Restart(1), Say(0, 4), Restore(0)]].concat());
+}
