@@ -253,7 +253,9 @@ pub fn binary() -> Result<&'static str> {
     static BINARY: OnceLock<std::result::Result<String, String>> = OnceLock::new();
     let found = BINARY.get_or_init(|| {
         if let Ok(file) = std::env::var("WARREN_TEST_BINARY") {
-            return Ok(file);
+            // `program` finds each binary by its name.
+            let is_named = Path::new(&file).ends_with("muc-node");
+            return is_named.then_some(file).ok_or_else(|| "WARREN_TEST_BINARY must name a file `muc-node`".to_owned());
         }
         let here = std::env::current_exe().map_err(|error| format!("cannot locate the current executable: {error}"))?;
         let file = here.ancestors().skip(1).take(5).map(|dir| dir.join("muc-node")).find(|file| file.is_file());
