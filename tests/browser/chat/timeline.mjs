@@ -137,7 +137,8 @@ test("a busy room is compact, and a long message opens where it is", async () =>
   assert.ok((await alice.texts("article:not(.grouped)")).filter((text) => text?.includes("Report")).length >= 3);
   const [language, code] = [await boxOf(alice, ".text small", "sh"), await boxOf(alice, "pre")];
   assert.ok(language.y >= code.y, "the language is within the frame of its code");
-  const line = (await boxOf(alice, "article.grouped", "r1x")).height;
+  // The divider of the unread messages can start a new group at any report.
+  const line = (await boxOf(alice, "article.grouped", "Report")).height;
   assert.ok((await boxOf(alice, "article .body", "at one")).height <= line);
 
   const collapsed = await boxOf(alice, "article", "pump-2");
