@@ -51,7 +51,8 @@ impl Excuse {
         match self {
             Self::LostEverywhere | Self::Unshared => 20,
             Self::Withheld | Self::Expired => 5,
-            Self::EarlierAdmission | Self::TrimmedOnRoute => 1,
+            Self::TrimmedOnRoute => 2,
+            Self::EarlierAdmission => 1,
         }
     }
 }
@@ -180,8 +181,8 @@ fn check_secrets(fleet: &mut Fleet) -> Result<(), Failure> {
 
 fn check_site(fleet: &mut Fleet, site: usize, kept: &Kept, excuses: &mut BTreeSet<Excuse>) -> Result<(), Failure> {
     let stored = fleet.stored(site);
-    // A site talks to a standby or a fallback only while site 0 is away.
-    let has_one_source = fleet.shape == Shape::Standby && site > 1 || fleet.shape == Shape::Candidates && site > 0;
+    // The other sites talk to each other only while site 0 is away.
+    let has_one_source = matches!(fleet.shape, Shape::Standby | Shape::Candidates) && site > 0;
     let suppliers: Vec<_> = fleet.peers_of(site).filter(|peer| !has_one_source || *peer == 0).collect();
     let supply = self::kept(fleet, suppliers.iter().copied());
     let is_outsider = fleet.outsider == Some(site);

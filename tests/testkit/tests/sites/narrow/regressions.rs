@@ -395,3 +395,9 @@ fn ship_lacks_only_what_the_retention_of_its_restored_hub_has_refused() {
     let before = [Withdraw, Retain(0, 5), Say(1, 0), Say(2, 1), Wait(70_343)];
     check(Star, &[&before[..], &[Restart(1), Say(0, 4), Restore(0)]].concat());
 }
+
+#[test]
+fn restored_standby_lacks_only_what_its_hub_has_deleted_before_the_recovery() {
+    let before = [Retain(0, 5), Say(2, 0), Say(1, 1), Wait(21_421), Remove(3, 0)];
+    check(Standby, &[&before[..], &[Say(2, 2), Say(0, 3), Say(0, 4), Restore(1)]].concat());
+}
