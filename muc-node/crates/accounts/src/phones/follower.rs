@@ -112,7 +112,7 @@ impl Follower {
         news.received
     }
 
-    /// Settles the rejections that another node or site has doubted. Only a site's leader compares phones with its peers.
+    /// Confirms the rejections that another node or site has doubted. Only a site's leader compares phones with its peers.
     pub async fn confirm_rejections(&self, accounts: &Accounts, settings: &ClientSettings) {
         let doubted = self.doubted.keys().filter_map(|key| self.checked.get(key)?.subscription());
         let latest: Vec<_> = doubted
@@ -153,7 +153,7 @@ impl Follower {
                 &mut report.unconfirmed
             };
             names.insert(shared.user.clone());
-            // The leader may be about to confirm the rejection, which has a request of its own.
+            // If the leader confirms the rejection meanwhile, the person would be asked to log in twice.
             let is_unsettled = self.doubted.get(key).is_some_and(|read_at| now.mono < *read_at + REQUEST_DELAY);
             if !is_unsettled && is_request_due(check, settings, now.wall) {
                 // A failure has been logged, and the next review retries.
