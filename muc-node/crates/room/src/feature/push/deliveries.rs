@@ -9,7 +9,7 @@ use serde_bytes::ByteBuf;
 use warren_alerts::{Alert, Counts, Id};
 use warren_model::gcra::{Gcra, Rate};
 use warren_model::notification::{Notification, PageReached, PagedAlert, Reason};
-use warren_model::{LogKind, RecordRow, RoomRows, Row, Seq};
+use warren_model::{Group, LogKind, RecordRow, RoomRows, Row, Seq};
 use warren_xmpp::{Content, Head, MessageType};
 
 use super::audience::Readers;
@@ -23,7 +23,7 @@ use crate::feature::on_call;
 use crate::feature::webhook::has_webhook_address;
 use crate::payload::{Message, Payload};
 use crate::room::{Parts, Room};
-use crate::state::{DecodedRow, Entry, Nick, Outbox, RoomView};
+use crate::state::{DecodedRow, Entry, Nick, Outbox, RoomInfo, RoomView};
 
 /// The author of the entries on equal sites. No webhook's name has an underscore.
 const SERVICE_NAME: &str = "_pages";
@@ -32,6 +32,8 @@ const SERVICE_NICK: &str = "Pages";
 const LOGGING_RATE: Rate = Rate::new(5, Duration::from_secs(5));
 /// The default of ntfy's `cache-duration`. An older page that a recovery returns is not cleared again.
 const MAX_CLEARED_AGE: Duration = Duration::from_hours(12);
+/// How long an entry waits for the groups to list a phone that has already rung. The other sites would ring it again.
+const MAX_WAIT_FOR_GROUPS: Duration = Duration::from_secs(10);
 const PRUNING_INTERVAL: Duration = Duration::from_mins(10);
 
 #[derive(Debug, Default)]
@@ -49,6 +51,24 @@ pub(super) struct Deliveries {
 struct Unlogged {
     page: Arc<Notification>,
     to: BTreeMap<BareJid, Recipient>,
+    /// The recipients whom ntfy has reached before the groups list their subscription.
+    unidentified: BTreeSet<BareJid>,
+    reached_at: Duration,
+}
+
+impl Unlogged {
+    fn due(&self) -> Duration {
+        if self.unidentified.is_empty() { Duration::ZERO } else { self.reached_at + MAX_WAIT_FOR_GROUPS }
+    }
+
+    /// Adds the phones that the groups have listed since.
+    fn identify_phones(&mut self, info: &RoomInfo) {
+        let Some(groups) = info.site().groups.as_ref().filter(|_| !self.unidentified.is_empty()) else { return };
+        let phones = Phones::of(info);
+        for user in self.unidentified.extract_if(.., |user| groups.members(&Group::Pageable).contains(user)) {
+            self.to.entry(user.clone()).or_default().phone = phones.get(&user);
+        }
+    }
 }
 
 impl Deliveries {
@@ -57,7 +77,7 @@ impl Deliveries {
     }
 
     pub(super) fn deadline(&self) -> Option<Duration> {
-        (!self.unlogged.is_empty()).then(|| self.limiter.fits_at(1, LOGGING_RATE))
+        self.unlogged.iter().map(Unlogged::due).min().map(|due| due.max(self.limiter.fits_at(1, LOGGING_RATE)))
     }
 }
 
@@ -97,10 +117,19 @@ pub(super) fn on_reached(room: &mut Room, reached: &PageReached) {
         return;
     }
     let at = state.unlogged.iter().position(|it| it.page == reached.page).unwrap_or_else(|| {
-        state.unlogged.push(Unlogged { page: reached.page.clone(), to: BTreeMap::new() });
+        let page = reached.page.clone();
+        state.unlogged.push(Unlogged {
+            page,
+            to: BTreeMap::new(),
+            unidentified: BTreeSet::new(),
+            reached_at: view.now.mono,
+        });
         state.unlogged.len() - 1
     });
     for (user, recipient) in reached.users.iter().zip(paged.to) {
+        if reached.is_ntfy && recipient.phone.is_none() && view.info.config().has_equal_sites() {
+            state.unlogged[at].unidentified.insert(user.clone());
+        }
         let known = state.unlogged[at].to.entry(user.clone()).or_default();
         *known = Recipient { phone: recipient.phone.or(known.phone), ..recipient };
     }
@@ -128,11 +157,12 @@ pub(super) fn on_append(room: &mut Room, logged: &DecodedRow, content: &Content)
 pub(super) fn log_due(room: &mut Room) {
     let now = room.outbox.now().mono;
     let state = &mut room.features.push.deliveries;
+    state.unlogged.iter_mut().for_each(|it| it.identify_phones(&room.info));
     if state.deadline().is_none_or(|due| due > now) {
         return;
     }
     state.limiter.charge(1, LOGGING_RATE, now);
-    for Unlogged { page, to } in std::mem::take(&mut state.unlogged) {
+    for Unlogged { page, to, .. } in state.unlogged.extract_if(.., |it| it.due() <= now).collect::<Vec<_>>() {
         let mut unlisted = to.len();
         let (mut listed, others): (Vec<_>, Vec<_>) = to.into_values().partition(|it| it.phone.is_some());
         let space = MAX_RECIPIENTS.saturating_sub(listed.len());

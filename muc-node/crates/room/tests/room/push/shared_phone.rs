@@ -283,3 +283,17 @@ fn browser_on_one_site_counts_on_all_and_keeps_the_room_asleep() {
     assert_eq!(team.pageable(), [Some(0); 3]);
     assert!(team.sites.rooms.iter().all(|room| room.log_contains("nobody-to-page")));
 }
+
+#[test]
+fn phone_that_rings_before_the_groups_list_it_does_not_ring_from_the_other_sites() {
+    let mut team = Team::new(&[]);
+    team.failing.extend([1, 2]);
+    team.act(0, |room| fire(room, "db1"));
+    team.wait(1);
+    for at in ALL {
+        team.set_groups(at, groups(at, &TEAM, &[]));
+        team.failing.remove(&at);
+    }
+    team.wait(30);
+    assert_eq!(team.take_rings(), [(0, 1)]);
+}
