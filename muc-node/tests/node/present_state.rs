@@ -60,8 +60,8 @@ async fn check_around_a_migration(
 async fn stored_messages_have_their_state_before_and_after_the_migration() -> Result<()> {
     let node = config().start().await?;
     let db = Connection::open(node.store())?;
-    let earlier = "DELETE FROM log_amendment; \
-                   UPDATE search_block SET postings = x''; UPDATE meta SET schema = 43";
+    let earlier = "ALTER TABLE tombstone DROP COLUMN withdrawal; ALTER TABLE tombstone DROP COLUMN remains; \
+                   DELETE FROM log_amendment; UPDATE search_block SET postings = x''; UPDATE meta SET schema = 43";
     let count = |sql: &str| db.query_row(sql, [], |row| row.get(0)).unwrap();
     check_around_a_migration(node, count, || db.execute_batch(earlier).unwrap()).await
 }

@@ -14,7 +14,7 @@ pub const MAX_CLOCK_SKEW: Duration = Duration::from_mins(2);
 /// A smaller offset counts as none.
 const MIN_OFFSET_MS: u64 = 2000;
 /// A timestamp that deviates by more than this, beyond the link's delay, starts a measurement.
-pub const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
+const CLOCK_TOLERANCE: Duration = Duration::from_secs(5);
 /// The interval at which a known offset is measured again, in multiples of `ackTimeout`.
 const REPEAT_INTERVAL_TIMEOUTS: u32 = 30;
 

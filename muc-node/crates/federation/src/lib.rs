@@ -44,9 +44,7 @@ use std::time::Duration;
 
 use gap::MAX_UNREACHED_ROOMS;
 
-pub use clock::{
-    CLOCK_TOLERANCE, ClockSignal, DELAY_THRESHOLD, MAX_CLOCK_SKEW, PeerClock, is_plausible_timestamp, origin_time,
-};
+pub use clock::{ClockSignal, DELAY_THRESHOLD, MAX_CLOCK_SKEW, PeerClock, is_plausible_timestamp, origin_time};
 pub use gap::{Gap, GapCause, GapDirection, GapStatus, Missed};
 pub use health::{ArchiveStatus, PeeringEvent, PeeringHealth, received_bytes};
 pub use peering::Event;

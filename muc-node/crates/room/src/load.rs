@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use jid::BareJid;
-use warren_model::{Generation, RoomConfig, RoomInstance, RoomRow, Secret, Seq, UnixMs};
+use warren_model::{Generation, RoomConfig, RoomInstance, RoomRow, Secret, Seq};
 
 /// The parameters for creating a room.
 #[derive(Clone, Debug)]
@@ -20,8 +20,8 @@ pub struct NewRoom {
     pub generation: Generation,
     /// The initial configuration.
     pub config: Arc<RoomConfig>,
-    /// When an earlier room with this address was destroyed.
-    pub predecessor: Option<UnixMs>,
+    /// The tombstone at this address.
+    pub predecessor: Option<Box<warren_model::rows::Tombstone>>,
 }
 
 impl NewRoom {

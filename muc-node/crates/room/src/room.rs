@@ -70,9 +70,9 @@ impl Room {
         effects.push(Effect::Out(Output::ResendMembers));
         let NewRoom { uid, generation, config, predecessor, .. } = new_room;
         room.handle(Input::Config { uid, generation, config }, now, effects);
-        if let Some(destroyed_at) = predecessor {
+        if let Some(tombstone) = predecessor {
             room.outbox.begin(now, effects);
-            room.federation().repair().record_predecessor(destroyed_at);
+            crate::federation::predecessor::inherit(&mut room, &tombstone);
             room.outbox.finish(effects);
         }
         room
@@ -87,6 +87,16 @@ impl Room {
         now: Now,
         effects: &mut Vec<Effect>,
     ) -> Self {
+        if let Some(version) = warren_federation::sharing::copy::withdrawal_version(&join) {
+            // Without an uplink, the room sends no join.
+            let config = Arc::new(RoomConfig { federation: None, ..(*new_room.config).clone() });
+            let earlier = new_room.predecessor.as_deref().cloned();
+            let mut room = Self::create(NewRoom { config, predecessor: None, ..new_room }, epoch, site, now, effects);
+            room.outbox.begin(now, effects);
+            room.federation().sharing().store_early_withdrawal(&join, version, earlier);
+            room.outbox.finish(effects);
+            return room;
+        }
         // A recovery continues a lost room, for which the administrator may have cleared the address.
         let predecessor = new_room.predecessor.filter(|_| crate::federation::repair::recreator(&join, &site).is_none());
         let mut room = Self::create(NewRoom { predecessor, ..new_room }, epoch, site, now, effects);
@@ -114,7 +124,7 @@ impl Room {
         let mut federation = FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now);
         federation.record_rows(&rows.history, head);
         let messages: Vec<_> = rows.history.into_iter().filter_map(DecodedRow::decode).collect();
-        federation.restore_watermarks(&rows.records, &messages);
+        federation.restore_from_messages(&rows.records, &messages);
         let mut room = Self {
             log: RoomLog::restore(head, last_at, rows.subject.and_then(DecodedRow::decode), &messages, order, &info),
             affiliations: Affiliations::restore(rows.affiliations),

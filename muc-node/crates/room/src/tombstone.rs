@@ -30,6 +30,8 @@ pub(crate) fn new(room: &Room, owner: Option<&BareJid>, alternate: Option<&BareJ
         owner_hash: owner.map(hash),
         other_owners: others.take(MAX_OTHER_OWNERS).map(hash).collect(),
         is_private: is_private(room),
+        withdrawal: room.info.shares().source.as_ref().filter(|it| it.is_withdrawn).map(|it| it.version().0),
+        remains: Some(crate::federation::predecessor::remains_of(room)),
     }
 }
 

@@ -257,7 +257,7 @@ pub fn estimated_row_bytes(row: &Row) -> usize {
         Row::Log(l) | Row::UpsertLog(l) => l.payload.len() + 96,
         Row::Vcard(vcard) => vcard.len(),
         Row::Digest(d) => d.body.len(),
-        Row::Tombstone(t) => t.jid.as_str().len() + 8 * t.other_owners.len(),
+        Row::Tombstone(t) => t.jid.as_str().len() + 8 * t.other_owners.len() + t.remains.as_ref().map_or(0, Vec::len),
         Row::Record(r) => r.key.len() + r.body.len(),
         Row::File(_, FileChange::Chunk { data, checkpoint, .. }) => data.len() + checkpoint.len(),
         _ => 32,

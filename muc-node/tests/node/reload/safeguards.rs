@@ -215,7 +215,8 @@ async fn declaration_stored_by_an_earlier_release_does_not_open_its_room() {
     store.commit(lane, &[Work::Object { write_id: WriteId(0), object: Box::new(object) }]).unwrap();
     drop(store);
     // Such a store has not had the step that completes old configurations. The steps from there on run again.
-    let earlier = "UPDATE meta SET schema = 41";
+    let earlier = "ALTER TABLE tombstone DROP COLUMN withdrawal; ALTER TABLE tombstone DROP COLUMN remains; \
+                   UPDATE meta SET schema = 41";
     rusqlite::Connection::open(site.store_path()).unwrap().execute_batch(earlier).unwrap();
 
     let node = site.serve();

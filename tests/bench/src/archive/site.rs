@@ -158,7 +158,7 @@ impl Site {
     pub async fn upgrade(&mut self) -> Result<Duration> {
         let schema = if self.server.is_some() { 38 } else { 33 };
         self.sql("DROP INDEX tombstone_bookmarks")?;
-        for column in ["is_private", "other_owners", "has_bookmarks"] {
+        for column in ["is_private", "other_owners", "has_bookmarks", "withdrawal", "remains"] {
             self.sql(&format!("ALTER TABLE tombstone DROP COLUMN {column}"))?;
         }
         self.sql("DROP TABLE log_amendment")?;

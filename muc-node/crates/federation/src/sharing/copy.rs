@@ -6,9 +6,9 @@ use warren_model::{FederationConfig, OwnersConfig, RemoteMembers, RoomConfig, Up
 use warren_xmpp::{PresenceType, Stanza, ns};
 
 use super::shares::CopyKind;
-use super::signal::Signal;
-use crate::Site;
+use super::signal::{Signal, Withdrawal, version_of};
 use crate::wire::{Control, Fmuc};
+use crate::{Site, Version};
 
 /// The kind of copy that an address can hold.
 pub fn kind_at(copy: &BareJid, site: &Site) -> CopyKind {
@@ -36,6 +36,13 @@ pub fn is_offer(stanza: &Stanza) -> bool {
 pub fn is_detached_offer(stanza: &Stanza) -> bool {
     let control = Fmuc::read(&stanza.content).and_then(|fmuc| fmuc.control);
     matches!(control, Some(Control::Sharing(Signal::Offer(part))) if part.is_detached)
+}
+
+/// The version of a withdrawal that ends a copy. `None` for any other stanza.
+pub fn withdrawal_version(stanza: &Stanza) -> Option<Version> {
+    let is_from_room = stanza.head.type_ == PresenceType::Available && stanza.head.from.as_ref()?.is_bare();
+    let Control::Sharing(Signal::Withdraw(_, kind)) = Fmuc::read(&stanza.content)?.control? else { return None };
+    if is_from_room && kind != Withdrawal::Detach { version_of(stanza.head.id.as_deref()?) } else { None }
 }
 
 /// Checks that this site accepts a copy of `source` at the address `copy`. The error is the text for the other site.

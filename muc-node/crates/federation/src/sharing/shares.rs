@@ -43,6 +43,12 @@ pub struct Source {
     pub session: Option<String>,
     /// The session of the original room, if the source is itself a copy.
     pub origin: Option<String>,
+    /// The sessions of the originals that the copy has followed until they were lost, newest first. It has their messages.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost: Vec<String>,
+    /// An earlier room at the original's address was destroyed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_destruction: bool,
     /// The id of the last complete offer or withdrawal.
     pub offer: Option<String>,
     pub is_withdrawn: bool,
@@ -86,6 +92,11 @@ impl Source {
         self.session.is_none()
             || self.session == header.session
             || self.original() == header.origin.as_ref().or(header.session.as_ref())
+    }
+
+    /// Whether `header` says that the room which the copy follows was destroyed.
+    pub fn is_destroyed_before(&self, header: &Header) -> bool {
+        self.session.as_ref().is_some_and(|session| header.replaces.contains(session)) && !self.is_same_room(header)
     }
 
     /// Whether the copy has stopped joining its source.
@@ -136,6 +147,11 @@ impl Shares {
     /// Whether this is a copy of a room that another site's user has created. Only its members have access.
     pub fn is_invited_copy(&self) -> bool {
         self.source.as_ref().is_some_and(|source| source.kind == CopyKind::Invited)
+    }
+
+    /// Whether this is such a copy that still has a source. Its end is no decision about the room.
+    pub fn is_active_relay(&self) -> bool {
+        self.is_invited_copy() && self.source().is_some()
     }
 
     /// Whether this is a copy that has lost its connection to the original room, and waits for it to return.
@@ -205,6 +221,11 @@ impl Shares {
 
     pub fn original_session(&self) -> Option<&str> {
         self.source.as_ref()?.original().map(String::as_str)
+    }
+
+    /// See [`Source::follows_destruction`].
+    pub fn follows_destruction(&self) -> bool {
+        self.source.as_ref().is_some_and(|source| source.follows_destruction)
     }
 
     /// Whether the source is a rebuilt room that continues the original one.

@@ -14,6 +14,9 @@ pub const MAX_REASON_CHARS: usize = 300;
 /// The maximum stored length of a session or of an offer's id.
 pub const MAX_ID_CHARS: usize = 64;
 
+/// The number of destroyed or lost rooms that a header names, newest first.
+pub const MAX_REPLACED_SESSIONS: usize = 16;
+
 /// The stanza's id names the offer or withdrawal that the signal carries or answers.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Signal {
@@ -35,7 +38,7 @@ pub enum Signal {
     Describe(Box<Header>),
     State(Box<Part>),
     /// The source has no record of the copy.
-    Unknown,
+    Unknown(Box<Header>),
     Undelivered {
         invitee: BareJid,
         reason: String,
@@ -61,7 +64,7 @@ impl Signal {
             "newer" => Self::Newer(Objection::read(child)),
             "describe" => Self::Describe(Header::read(child).into()),
             "state" => Self::State(Part::read(child)?.into()),
-            "unknown" => Self::Unknown,
+            "unknown" => Self::Unknown(Header::read(child).into()),
             "undelivered" => Self::Undelivered {
                 invitee: read_address(child, "jid")?,
                 reason: truncate(&child.text(), MAX_REASON_CHARS),
@@ -99,8 +102,10 @@ pub struct Header {
     pub origin: Option<String>,
     /// The instance of the receiving room, if the sender was created at its request.
     pub moved: Option<String>,
-    /// An earlier room at the sender's address was destroyed on purpose, and has issued the versions before this one.
-    pub replaces: Option<Version>,
+    /// The sessions of the earlier rooms at the sender's address that were destroyed on purpose.
+    pub replaces: Vec<String>,
+    /// In a copy's state: see [`Source::lost`](super::Source::lost).
+    pub lost: Vec<String>,
     /// The sender may have issued the versions between these two before a restore, and no longer know them.
     pub unseen: Option<(Version, Version)>,
     /// Like `unseen`, but the copy must not object.
@@ -117,11 +122,16 @@ impl Header {
             let (after, before) = range.split_once(' ')?;
             Some((after.parse().ok()?, before.parse().ok()?))
         });
+        let [replaces, lost] = ["replaces", "lost"].map(|name| {
+            let list = element.attr(name).unwrap_or_default();
+            list.split_whitespace().take(MAX_REPLACED_SESSIONS).map(|it| truncate(it, MAX_ID_CHARS)).collect()
+        });
         Self {
             session: id("session"),
             origin: id("origin"),
             moved: id("moved"),
-            replaces: element.attr("replaces").and_then(|version| version.parse().ok()),
+            replaces,
+            lost,
             unseen,
             overrides,
             is_recovering: element.attr("recovering").is_some(),
@@ -133,7 +143,8 @@ impl Header {
             .attr_opt("session", self.session.as_deref())
             .attr_opt("origin", self.origin.as_deref())
             .attr_opt("moved", self.moved.as_deref())
-            .attr_opt("replaces", self.replaces.map(|version| version.to_string()))
+            .attr_opt("replaces", (!self.replaces.is_empty()).then(|| self.replaces.join(" ")))
+            .attr_opt("lost", (!self.lost.is_empty()).then(|| self.lost.join(" ")))
             .attr_opt("recovering", self.is_recovering.then_some("true"))
             .attr_opt("overrides", self.overrides.map(|(after, before)| format!("{after} {before}")))
             .attr_opt("unseen", self.unseen.map(|(after, before)| format!("{after} {before}")))

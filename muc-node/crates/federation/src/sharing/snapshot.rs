@@ -125,6 +125,9 @@ pub fn created_element(members_may_invite: bool) -> El {
 pub struct Snapshot {
     /// The session of the original room.
     pub origin: String,
+    /// See [`Source::lost`](super::Source::lost).
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub lost: Vec<String>,
     /// The version of the offer, which is also its time by the source's clock.
     pub version: Version,
     /// Holds all entries.
@@ -137,7 +140,7 @@ impl Snapshot {
         let version = version_of(&last_items.find("copy", ns::WARREN_FMUC)?.attr("offer")?)?;
         let mut notes = state.notes.with_entries(state.entries.iter().map(|(user, value)| (user, *value)));
         notes.service_bans = state.delegation.map_or_default(|delegation| delegation.bans);
-        Some(Self { origin: header.origin.clone()?, version, notes })
+        Some(Self { origin: header.origin.clone()?, lost: header.lost.clone(), version, notes })
     }
 
     pub fn to_parts(&self) -> Vec<El> {
@@ -147,6 +150,7 @@ impl Snapshot {
             .chain(self.notes.entries.iter().map(|(user, entry)| entry.to_element(user)))
             .chain(self.notes.service_bans.iter().map(|user| El::new("service-ban").attr("jid", user.as_str())))
             .chain([El::new("copy").attr("offer", id_of(self.version))]);
-        terms::split(|| element("state").attr("origin", &self.origin), items)
+        let header = Header { origin: Some(self.origin.clone()), lost: self.lost.clone(), ..Header::default() };
+        terms::split(|| header.add_to(element("state")), items)
     }
 }

@@ -135,6 +135,8 @@ pub enum StandbySignal {
     /// A standby names the session of the original room.
     Ready {
         origin: Option<String>,
+        /// An earlier room at its address was destroyed.
+        follows_destruction: bool,
     },
 }
 
@@ -142,7 +144,10 @@ impl StandbySignal {
     pub(super) fn parse(element: &ChildRef<'_>) -> Option<Self> {
         match element.name {
             "probe" => Some(Self::Probe),
-            "ready" => Some(Self::Ready { origin: element.attr("origin").map(String::from) }),
+            "ready" => Some(Self::Ready {
+                origin: element.attr("origin").map(String::from),
+                follows_destruction: element.attr("destroyed").is_some(),
+            }),
             _ => None,
         }
     }

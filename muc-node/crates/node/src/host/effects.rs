@@ -195,7 +195,7 @@ impl HostedRoom {
     }
 
     pub(super) fn with_predecessor(&self, room: NewRoom) -> NewRoom {
-        NewRoom { predecessor: self.tombstone.as_ref().map(|tombstone| tombstone.destroyed_at), ..room }
+        NewRoom { predecessor: self.tombstone.clone(), ..room }
     }
 
     /// Passes one input to the room and queues the effects. Does nothing unless the room is live.

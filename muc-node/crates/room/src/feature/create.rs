@@ -36,6 +36,7 @@ pub fn authorize_creation(stanza: &Stanza, site: &Site) -> Result<BareJid, Cow<'
             // Otherwise a relay would restore a detached copy that an administrator has destroyed.
             (true, Ok(_)) if copy::is_detached_offer(stanza) => return Err("the original room is gone".into()),
             (true, decision) => return decision.map(|_| from.to_bare()).map_err(Cow::from),
+            (false, Ok(_)) if copy::withdrawal_version(stanza).is_some() => return Ok(from.to_bare()),
             (false, Ok(_)) => return Err("there is no such room".into()),
             (false, Err(_)) => {}
         }

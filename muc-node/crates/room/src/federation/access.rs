@@ -1,6 +1,8 @@
 //! Connects the room to [`warren_federation::access`], which decides what a site may have. This file only supplies the
 //! facts: with which sites the room is shared now, each site's role, and how an entry has reached the log.
 
+mod stored;
+
 use std::collections::BTreeSet;
 
 use jid::BareJid;
@@ -11,6 +13,8 @@ use warren_model::{Direction, LogKind, Now, Seq, UnixMs};
 use super::{FederationState, Peering, Sender, presence};
 use crate::payload::Payload;
 use crate::state::{DecodedRow, RoomInfo, RoomLog};
+
+pub(super) use stored::StoredAccess;
 
 /// On a standby: when a message was written, by the hub's clock if the hub has stamped it. The hub states the start of each
 /// period by that clock. Any other site's clock may be wrong, so its stamps are converted to this site's.
@@ -30,7 +34,7 @@ pub(super) struct Permits<'a> {
 
 impl<'a> Permits<'a> {
     pub(super) fn reader<'peer>(self, peer: &'peer BareJid) -> Reader<'a, 'peer> {
-        let reader = self.state.lineage.access.reader(peer, self.role_of(peer), self.present());
+        let reader = self.state.access.reader(peer, self.role_of(peer), self.present());
         if self.state.restrictions.mismatch(self.info.policy(), peer).is_some() { reader.suspended() } else { reader }
     }
 
@@ -162,23 +166,23 @@ impl Sender<'_> {
             permitted.into_iter().partition(|site| self.is_shared_with(site));
         let permits = self.permits();
         let present = permits.present();
-        let ending = self.federation.lineage.access.periods().filter(|(site, _)| !shared.contains(*site));
+        let ending = self.federation.access.periods().filter(|(site, _)| !shared.contains(*site));
         let roles: Vec<(Box<str>, Role)> = ending.map(|(site, _)| (site.into(), permits.last_role_of(site))).collect();
         let role_of = |site: &str| roles.iter().find(|(it, _)| **it == *site).map_or(Role::Visitor, |(_, role)| *role);
 
-        if self.federation.lineage.take_unrecorded_exclusions() {
+        if self.federation.access.take_unrecorded_exclusions() {
             // A site's last acknowledgement shows when it has lost its last member.
             for site in &excluded {
                 let peering = self.federation.peerings().find(|(peer, _)| *peer.domain().as_str() == **site);
                 let acked = peering.map_or_default(|(_, peering)| peering.row().tx_acked);
-                self.federation.lineage.access.end_period(site, role_of(site), acked, present.now);
+                self.federation.access.end_period(site, role_of(site), acked, present.now);
             }
         }
-        self.federation.lineage.update_access(&shared, present, role_of, self.info);
+        self.federation.access.update_periods(&shared, present, role_of, self.info);
         if shared.iter().any(|site| self.info.site().peers.get(site).is_some_and(warren_model::PeerConfig::is_standby))
         {
             // The standby's offer states the start of each period, so a reload must not derive a later one.
-            self.federation.lineage.on_append(self.info, self.log, self.outbox);
+            self.federation.save_with_log(self.info, self.log, self.outbox);
         }
     }
 
@@ -188,7 +192,7 @@ impl Sender<'_> {
         let peering = self.federation.peering(peer);
         let acked = peering.into_iter().flat_map(|it| [Some(it.row().tx_acked), it.gaps.acked_since()]).flatten();
         if let Some(after) = acked.chain(evidence).min() {
-            self.federation.lineage.access.record_join(peer.domain().as_str(), role, after);
+            self.federation.access.record_join(peer.domain().as_str(), role, after);
         }
     }
 }

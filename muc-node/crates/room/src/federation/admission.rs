@@ -4,6 +4,7 @@
 //! sequence holds a message of an author who is not vouched for, and a comparison logs a tombstone for a removed one.
 
 use jid::{BareJid, Jid};
+use warren_federation::archive::key_of;
 use warren_federation::ids::{may_be_issued_by, short_form};
 use warren_federation::{PeeringEvent, Privileges, Refusal};
 use warren_model::{RemoteModeration, Role, UnixMs};
@@ -39,8 +40,6 @@ pub(super) enum Route {
     Live {
         /// The verdict of a private conversation's recipient.
         is_declined: bool,
-        /// If the message is from a backlog: when it was written, by this site's clock.
-        delayed_since: Option<UnixMs>,
     },
     /// The primary room has sent back a message that this replica has already checked.
     Reflection,
@@ -50,6 +49,7 @@ pub(super) enum Route {
 
 /// What a comparison may take from its source.
 #[derive(Clone, Copy)]
+#[expect(clippy::struct_excessive_bools, reason = "the facts are independent")]
 pub(super) struct Bounds {
     /// A recovery trusts the source with the entries of any author.
     pub is_trusted: bool,
@@ -59,8 +59,8 @@ pub(super) struct Bounds {
     pub retained_since: UnixMs,
     /// The log has had the message, at a position that retention has deleted.
     pub was_trimmed: bool,
-    /// The messages before this time belong to a destroyed room.
-    pub created_at: UnixMs,
+    /// The message belongs to a destroyed room at this address.
+    pub was_destroyed: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -76,10 +76,8 @@ pub(super) enum Kind<'a> {
 pub(super) fn admit(room: &Room, message: &Candidate<'_>) -> Result<(), Refusal> {
     match message.route {
         Route::Comparison(bounds) => check_age(room, message, bounds)?,
-        Route::Live { delayed_since: Some(time), .. } => {
-            refuse_if(predates_room(room, message.peer, time), Refusal::Destroyed)?;
-        }
-        Route::Live { .. } | Route::Reflection => {}
+        Route::Live { .. } => refuse_if(was_destroyed(room, message), Refusal::Destroyed)?,
+        Route::Reflection => {}
     }
     // The erasure comes first, because the room would otherwise hold the message of an author who is not vouched for.
     refuse_if(is_erased(room, message), Refusal::Erased)?;
@@ -108,7 +106,7 @@ fn check_age(room: &Room, message: &Candidate<'_>, bounds: Bounds) -> Result<(),
     let clock = room.federation.peering(message.peer).filter(|_| is_from_peer).map(|peering| peering.clock);
     let time = clock.map_or(message.sent_at, |clock| clock.to_local(message.sent_at).min(message.sent_at));
     let is_subject = matches!(message.kind, Kind::Subject);
-    refuse_if(time < bounds.created_at, Refusal::Destroyed)?;
+    refuse_if(bounds.was_destroyed, Refusal::Destroyed)?;
     // Retention spares the current subject.
     let is_spared = is_subject && room.log.subject().is_none_or(|subject| subject.row.sent_at < message.sent_at);
     refuse_if((time < bounds.retained_since || bounds.was_trimmed) && !is_spared, Refusal::Expired)
@@ -116,13 +114,16 @@ fn check_age(room: &Room, message: &Candidate<'_>, bounds: Bounds) -> Result<(),
 
 /// A destruction ends the room's archive at the root, on an equal site, and in a hub's copies, which take older
 /// messages only from the hub. Any other room still relays for the sites around it.
-fn predates_room(room: &Room, peer: &BareJid, written_at: UnixMs) -> bool {
+fn was_destroyed(room: &Room, message: &Candidate<'_>) -> bool {
+    let Some((predecessor, (by, id))) = room.federation.predecessor.as_ref().zip(message.stanza_id) else {
+        return false;
+    };
     let shares = room.info.shares();
-    let bypasses_hub = !shares.is_invited_copy() && shares.source().is_some_and(|hub| hub != peer);
+    let bypasses_hub = !shares.is_invited_copy() && shares.source().is_some_and(|hub| hub != message.peer);
     let is_root = room.info.policy().uplink_candidates().next().is_none();
-    Some(written_at) < room.federation.lineage.destroyed_at
-        && (is_root || room.info.config().has_equal_sites() || bypasses_hub)
+    (is_root || room.info.config().has_equal_sites() || bypasses_hub)
         && room.federation.conversation.is_none()
+        && predecessor.had(key_of(id, by))
 }
 
 fn is_erased(room: &Room, message: &Candidate<'_>) -> bool {

@@ -1,12 +1,7 @@
-//! What a room stores about the past of its own log: its [`Access`], its ownership epochs and its former hubs. The epochs
-//! show whether the store has lost an entry that a peer names.
+//! The ownership epochs of a room's log. They show whether the store has lost an entry that a peer names.
 
-use std::collections::{BTreeMap, BTreeSet};
-
-use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_federation::access::{Access, Period, Present, Role};
-use warren_federation::{CLOCK_TOLERANCE, MAX_CLOCK_SKEW, Record, Site, is_gone};
+use warren_federation::Record;
 use warren_model::{Epoch, Seq, UnixMs};
 
 use crate::state::{Outbox, RoomInfo, RoomLog};
@@ -29,22 +24,6 @@ pub(super) enum Located {
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(super) struct Lineage {
-    #[serde(flatten)]
-    pub access: Access,
-    /// When an earlier room at this address was destroyed, with a margin for clock offsets that are too small to measure.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub destroyed_at: Option<UnixMs>,
-    /// Set by a migration: the periods have not ended when a site lost its last member.
-    #[serde(default)]
-    ignores_members: bool,
-    /// The latest recovery that has included this room.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    recovery: Option<Box<str>>,
-    /// The hubs of this site that have taken part, each with whether it has stopped being a peer.
-    #[serde(default)]
-    hubs: BTreeMap<Box<str>, bool>,
-    /// The earliest period of a hub that has since stopped being a peer.
-    departed: Option<Period>,
     /// The ownership epochs, oldest first, each with the last position that was logged before it. None is forgotten,
     /// because a peer can return with an id from any. Only a restart or a move of the room adds one, of about 10 bytes.
     epochs: Vec<(Epoch, Seq)>,
@@ -54,8 +33,6 @@ pub(super) struct Lineage {
     pub audit_start: AuditStart,
     #[serde(skip)]
     has_changed: bool,
-    #[serde(skip)]
-    has_ended_period: bool,
 }
 
 impl Record for Lineage {
@@ -63,128 +40,24 @@ impl Record for Lineage {
 }
 
 impl Lineage {
-    /// Passes the sites with which the room is shared now to [`Access::update`].
-    pub(super) fn update_access(
-        &mut self,
-        shared: &BTreeSet<Box<str>>,
-        present: Present,
-        role_of: impl Fn(&str) -> Role,
-        info: &RoomInfo,
-    ) {
-        self.update_hubs(shared, info.site());
-        let gone = self.access.periods().filter(|(site, _)| self.hubs.get(*site) == Some(&true));
-        self.departed = gone.map(|(_, period)| period).chain(self.departed).min_by_key(|period| period.head);
-        self.has_ended_period |= self.access.periods().any(|(site, _)| !shared.contains(site));
-        let new: Vec<_> = shared.iter().filter(|site| self.access.period(site).is_none()).cloned().collect();
-        self.access.update(shared, present, role_of);
-        // A period that starts during a recovery may continue one that the room has forgotten.
-        if self.is_recovering(info) {
-            self.doubt_periods(&new, info, false);
-        }
-        let shares = info.shares();
-        self.access.update_source(!shares.is_copy() || shares.source().is_some(), present.head);
-    }
-
-    /// Called when the room is created at the address of a destroyed one.
-    pub(super) fn record_predecessor(&mut self, destroyed_at: UnixMs, info: &RoomInfo, outbox: &mut Outbox) {
-        self.destroyed_at = Some(destroyed_at.plus(CLOCK_TOLERANCE).min(outbox.now().wall));
-        self.has_changed = true;
-        self.save_changes(info, outbox);
-    }
-
-    /// The first timestamp that no message of an earlier room can have. An archive has the stamps of all sites' clocks.
-    pub(super) fn first_own_stamp(&self) -> UnixMs {
-        self.destroyed_at.map_or(UnixMs(0), |time| time.plus(MAX_CLOCK_SKEW))
-    }
-
-    /// Whether a site's period has ended since the last call.
-    pub(super) fn take_ended_period(&mut self) -> bool {
-        std::mem::take(&mut self.has_ended_period)
-    }
-
-    /// Returns true once for a record whose periods ignore the room's members.
-    pub(super) fn take_unrecorded_exclusions(&mut self) -> bool {
-        std::mem::take(&mut self.ignores_members)
-    }
-
-    /// Called when a peer reveals that the store has lost data. An open recovery has already allowed for that.
-    pub(super) fn on_loss(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
-        if !self.is_recovering(info) {
-            self.doubt_all_periods(info, false, outbox);
-        }
-    }
-
-    /// Called whenever the site's recovery includes this room.
-    pub(super) fn on_recovery(&mut self, info: &RoomInfo, is_promoted: bool, outbox: &mut Outbox) {
-        if !self.is_recovering(info) {
-            self.recovery = info.site().recovery.as_ref().map(|recovery| recovery.id.clone());
-            self.has_changed = true;
-            self.doubt_all_periods(info, is_promoted, outbox);
-        }
-    }
-
-    fn is_recovering(&self, info: &RoomInfo) -> bool {
-        info.site().recovery.as_ref().is_some_and(|open| Some(&open.id) == self.recovery.as_ref())
-    }
-
-    fn doubt_all_periods(&mut self, info: &RoomInfo, is_promoted: bool, outbox: &mut Outbox) {
-        let sites: Vec<_> = self.access.periods().map(|(site, _)| site.into()).collect();
-        self.doubt_periods(&sites, info, is_promoted);
-        self.save_changes(info, outbox);
-    }
-
-    fn doubt_periods(&mut self, sites: &[Box<str>], info: &RoomInfo, is_promoted: bool) {
-        let released = info.site().recovery.as_ref().map(|recovery| &recovery.released);
-        // A standby has the periods from its hub's offer.
-        for site in sites.iter().filter(|_| info.primary().is_none()) {
-            if released.is_some_and(|released| released.contains(site)) {
-                self.access.release(site, is_promoted);
-            } else {
-                self.access.doubt(site);
-            }
-        }
-    }
-
-    fn update_hubs(&mut self, permitted: &BTreeSet<Box<str>>, site: &Site) {
-        let hubs = site.peers.values().filter(|peer| peer.subscribe || peer.standby_of().is_some());
-        for hub in hubs.filter(|hub| permitted.contains(&hub.domain)) {
-            self.has_changed |= self.hubs.insert(hub.domain.clone(), false).is_none();
-        }
-        for (hub, has_departed) in &mut self.hubs {
-            *has_departed = is_gone(hub, site);
-        }
-    }
-
-    pub(super) fn is_former_hub(&self, room: &BareJid) -> bool {
-        self.hubs.get(room.domain().as_str()) == Some(&true)
-    }
-
-    /// Whether `new` is on a hub, and `old` on a former one.
-    pub(super) fn replaces_hub(&self, new: &BareJid, old: &BareJid) -> bool {
-        self.is_former_hub(old) && self.hubs.contains_key(new.domain().as_str())
-    }
-
-    /// Gives `site` the period of the departed hub, whose place it has taken on the route to a room's members.
-    pub(super) fn inherit(&mut self, site: &str) {
-        if let Some(departed) = self.departed {
-            self.access.inherit(site, departed);
-        }
-    }
-
-    /// Stores the changes along with a new log entry. Until the log grows, a reload derives the same state, so a quiet
-    /// room writes nothing.
-    pub(super) fn on_append(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
-        if self.epochs.last().map_or(self.access.periods().next().is_some(), |(epoch, _)| *epoch != info.epoch()) {
+    /// Records that the log has entries of the present epoch. A room that was never shared needs no record.
+    pub(super) fn on_append(&mut self, is_shared: bool, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
+        if self.epochs.last().map_or(is_shared, |(epoch, _)| *epoch != info.epoch()) {
             self.epochs.push((info.epoch(), log.loaded_head()));
             self.has_changed = true;
         }
-        self.save_changes(info, outbox);
-    }
-
-    pub(super) fn save_changes(&mut self, info: &RoomInfo, outbox: &mut Outbox) {
-        if std::mem::take(&mut self.has_changed) | self.access.take_changed() {
+        if std::mem::take(&mut self.has_changed) {
             self.save(info.jid(), outbox);
         }
+    }
+
+    /// The position after which the epoch of each entry is known.
+    pub(super) fn start(&self) -> Option<Seq> {
+        self.epochs.first().map(|(_, before)| *before)
+    }
+
+    pub(super) fn epoch_at(&self, seq: Seq) -> Option<Epoch> {
+        self.epochs.iter().rfind(|(_, before)| *before < seq).map(|(epoch, _)| *epoch)
     }
 
     /// Decodes a sequence id. Returns `None` if it belongs to another room, or to a destroyed room of the same address.

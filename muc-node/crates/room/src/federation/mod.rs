@@ -31,7 +31,8 @@
 //! - `dispatch`: [`Federation`], which passes each input to the parts
 //! - `access`: the permit that a log entry needs before it leaves the site
 //! - `admission`: whether a peer's message may enter the log
-//! - `lineage`: what the room stores about the past of its log
+//! - `lineage`: whether the log still has an entry that a peer names
+//! - `predecessor`: which sessions and messages belong to a destroyed room at this address
 //! - `attachments`: the list of a message's files
 //! - `borrows`: how much of the room a part may change
 //! - `state`, `feature`: where the room keeps the peerings and the state of the parts
@@ -50,6 +51,7 @@ mod feature;
 mod files;
 pub(crate) mod join;
 mod lineage;
+pub(crate) mod predecessor;
 pub(crate) mod presence;
 pub(crate) mod removal;
 mod render;

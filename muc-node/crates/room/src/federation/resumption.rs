@@ -22,6 +22,6 @@ mod standby;
 pub(super) use continuity::Continuity;
 pub(super) use gap_notices::has_report;
 pub(super) use position::{Positions, Start};
-pub(super) use standby::Covered;
+pub(super) use standby::{Covered, OwnMessages};
 
 part!(resumption: struct Resumption, struct ResumptionSender);

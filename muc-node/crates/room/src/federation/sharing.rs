@@ -10,6 +10,7 @@
 //! - `follow`: the creation of a copy, and how it follows its *source*
 //! - `access`: the order of a loss of access and the later messages
 //! - `ending`: withdrawn and detached copies
+//! - `destruction`: what a tombstone, or the next room at its address, tells a copy or a source
 //! - `restore`: what a restored source adopts from its copies
 //! - `delegation`: the offer to a standby hub, and what that passes on to the ships
 //! - `snapshot`, `state_recovery`, `adoption`: how a recovering source gets its identity, members and settings back
@@ -25,6 +26,7 @@ mod adoption;
 mod all_sites;
 mod delegation;
 mod derivation;
+mod destruction;
 mod disclosure;
 mod ending;
 mod follow;
@@ -43,7 +45,7 @@ use std::time::Duration;
 
 use jid::{BareJid, Jid};
 use warren_federation::sharing::terms::Assembly;
-use warren_federation::sharing::{MAX_ID_CHARS, Signal, Source, element, presence, truncate, version_of};
+use warren_federation::sharing::{MAX_ID_CHARS, Signal, Source, presence, truncate, version_of};
 use warren_federation::{Control, Fmuc, Record, Retry, Shares, Version, wire};
 use warren_model::RecordRow;
 use warren_model::conversation::is_conversation;
@@ -56,9 +58,9 @@ use snapshot::SavedSnapshot;
 use super::{PeerFeature, Topology};
 
 pub(crate) use all_sites::{ALL_SITES_SETTINGS, IS_MOVING, omits_setting, review_all_sites_form};
+pub use destruction::response_from_tombstone;
 pub(super) use disclosure::Disclosure;
 pub(crate) use disclosure::{description_with_sites, without_statement};
-pub use ending::response_from_tombstone;
 pub(super) use follow::report_of_absence;
 pub(crate) use form_fields::{UPLINK_SETTINGS, check_uplink_change, shared_rooms_field};
 pub(crate) use move_to_hub::authorize_move;
@@ -152,13 +154,14 @@ impl Sharing<'_> {
             return false;
         }
         if let Some(stored) = fmuc.stored_offer {
-            if self.room.offers().ends_copy_of_predecessor(peer, stored)
-                || self.room.offers().defers_to_recovery(peer, stored)
-            {
+            if self.room.offers().defers_to_recovery(peer, stored) {
                 return true;
             }
             self.room.offers().handle_enforced_version(peer, stored);
             self.room.offers().handle_report(peer, stored);
+            if self.room.offers().suspects_destroyed_source(peer, stored, fmuc.h.as_deref()) {
+                return true;
+            }
         }
         match &fmuc.control {
             Some(Control::Sharing(signal)) => {
@@ -202,8 +205,9 @@ impl Sharing<'_> {
         match signal {
             Signal::Subscribe => self.room.offers().check_copies_at(peer.domain().as_str()),
             Signal::Check => self.report_stored_offer(peer),
-            Signal::Offer(part) if self.ends_for_successor(peer, &part.header) => {}
-            Signal::Withdraw(header, _) if self.ends_for_successor(peer, header) => {}
+            Signal::Offer(part) if self.ends_for_successor(peer, id, &part.header) => {}
+            Signal::Withdraw(header, _) | Signal::Describe(header) | Signal::Unknown(header)
+                if self.ends_for_successor(peer, id, header) => {}
             Signal::Offer(part) => self.handle_offer(peer, stanza, id.unwrap_or_default(), part),
             Signal::Withdraw(header, kind) => self.handle_withdrawal(peer, id, header, *kind),
             Signal::Describe(header) => self.send_state(peer, id, header),
@@ -211,7 +215,7 @@ impl Sharing<'_> {
             Signal::Accepted { .. } if id.is_some() && self.room.offers().defers_to_recovery(peer, version) => {}
             Signal::Accepted { .. } if !self.room.peer_features.offers.by_copy.contains_key(peer) => {
                 if id.is_some() {
-                    self.room.offers().send_signal(peer, id, element("unknown"));
+                    self.room.offers().send_unknown(peer, id);
                 }
             }
             Signal::Accepted { is_applied } => {
@@ -224,7 +228,7 @@ impl Sharing<'_> {
             Signal::Newer(objection) => self.handle_objection(peer, version, objection),
             Signal::Restrict(part) => self.handle_restriction(peer, version, part),
             Signal::Move(part) => self.handle_move_request(peer, stanza, part),
-            Signal::Unknown => self.handle_unknown(peer, id),
+            Signal::Unknown(_) => self.handle_unknown(peer, id),
             Signal::Undelivered { invitee, reason } => self.handle_undelivered(peer, invitee, reason),
             Signal::Noted(invitee) => self.handle_noted(peer, invitee),
         }

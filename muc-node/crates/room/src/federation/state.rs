@@ -15,20 +15,22 @@ use warren_model::{
 };
 use warren_xmpp::{El, ns};
 
+use super::access::StoredAccess;
 use super::conversation::ConversationState;
 use super::join::{Relayed, Restrictions, StandbyState, SyncPrecedence};
 use super::lineage::Lineage;
+use super::predecessor::Predecessor;
 use super::presence::{Listings, Summary, TotalsTimer};
 use super::removal::RemoteBans;
 use super::repair::RecoveredIds;
-use super::resumption::{Continuity, Covered};
+use super::resumption::{Continuity, Covered, OwnMessages};
 use super::sequence::{
     EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue, Watermarks,
 };
 use super::sharing::{Disclosure, SharingState};
 use super::status::Outages;
 use crate::payload::Payload;
-use crate::state::{DecodedRow, Delivery, Outbox, RoomInfo};
+use crate::state::{DecodedRow, Delivery, Outbox, RoomInfo, RoomLog};
 
 pub(super) type Peering = warren_federation::peering::Peering<PeerParts>;
 
@@ -49,7 +51,9 @@ pub(super) struct PeerParts {
 #[derive(Debug, Default)]
 pub(crate) struct FederationState {
     pub(super) peerings: BTreeMap<BareJid, Peering>,
+    pub(super) access: StoredAccess,
     pub(super) lineage: Lineage,
+    pub(super) predecessor: Option<Predecessor>,
     // `join`
     pub(super) standby: StandbyState,
     pub(super) restrictions: Restrictions,
@@ -65,6 +69,7 @@ pub(crate) struct FederationState {
     pub(super) unheard: RecentReports,
     // `resumption`
     pub(super) continuity: Continuity,
+    pub(super) loaded_own: OwnMessages,
     // `repair`
     pub(super) recovered: RecoveredIds,
     // `sharing`
@@ -92,7 +97,9 @@ impl FederationState {
             peerings,
             seen: RecentIds::restore(ids),
             recovered: RecoveredIds::restore(records),
+            access: StoredAccess::restore_one(records).unwrap_or_default(),
             lineage: Lineage::restore_one(records).unwrap_or_default(),
+            predecessor: Predecessor::restore_one(records),
             continuity: Continuity::restore_one(records).unwrap_or_default(),
             standby: StandbyState::restore(records),
             restrictions: Restrictions::restore(records),
@@ -124,8 +131,16 @@ impl FederationState {
     }
 
     /// Completes [`Self::restore`] with the newest messages.
-    pub(crate) fn restore_watermarks(&mut self, records: &[RecordRow], messages: &[Arc<DecodedRow>]) {
+    pub(crate) fn restore_from_messages(&mut self, records: &[RecordRow], messages: &[Arc<DecodedRow>]) {
+        self.loaded_own = OwnMessages::of(messages);
         self.watermarks = Watermarks::from_records(records, messages);
+    }
+
+    /// Stores the epoch and the periods of access along with a new log entry. Until the log grows, a reload derives the
+    /// same state, so a quiet room writes nothing.
+    pub(super) fn save_with_log(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
+        self.lineage.on_append(self.access.periods().next().is_some(), info, log, outbox);
+        self.access.save_changes(info, outbox);
     }
 
     /// Called for each new log entry.
@@ -315,7 +330,7 @@ impl FederationState {
         let is_message = || matches!(logged.payload, Payload::Message(_));
         let awaits_reflection = || is_message() && self.peering(peer).is_some_and(Peering::is_replica);
         // A new neighbour would refuse the entries that its predecessor had relayed to this room.
-        let is_predecessor = |ingress| self.is_conversation_end() || self.lineage.replaces_hub(peer, ingress);
+        let is_predecessor = |ingress| self.is_conversation_end() || self.access.replaces_hub(peer, ingress);
         logged.row.ingress.as_ref().is_some_and(is_predecessor)
             || self.came_from(logged.row.ingress.as_ref(), peer) && !awaits_reflection()
     }

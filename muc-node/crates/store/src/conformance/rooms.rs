@@ -379,6 +379,8 @@ pub(super) fn tombstones_are_replaced_by_address_and_never_displaced(store: &mut
         owner_hash: Some(u64::MAX),
         other_owners: vec![u64::MAX - 1, n],
         is_private: true,
+        withdrawal: Some(n),
+        remains: Some(vec![0, 255]),
     };
     let read = |store: &mut dyn Backend| match store.read(&Query::Room { jid: tombstone(0).jid, limits: ALL }) {
         Ok(QueryResult::Room { tombstone, .. }) => tombstone.map(|found| *found),
@@ -392,6 +394,7 @@ pub(super) fn tombstones_are_replaced_by_address_and_never_displaced(store: &mut
         owner_hash: None,
         other_owners: Vec::new(),
         is_private: false,
+        remains: None,
         ..tombstone(7)
     };
     commit(store, lane, &[work(1, vec![Row::Tombstone(later.clone())])]);

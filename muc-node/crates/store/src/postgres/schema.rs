@@ -89,6 +89,12 @@ const STEPS: &[Step] = &[
     super::amendments::STEP,
     super::archive::STEP,
     crate::digests::POSTGRES_STEP,
+    crate::sql::tombstone::remains!(
+        "ADD COLUMN IF NOT EXISTS",
+        "int8",
+        "bytea",
+        r"position('\x6c64657374726f7965645f6174'::bytea IN body) > 0"
+    ),
 ];
 
 fn latest_schema() -> u32 {

@@ -13,7 +13,11 @@ const SHIMS: [(&str, &str); 6] = [
     ("peer_protocol", "SELECT domain, CAST(0 AS int8) AS number FROM room WHERE false"),
     ("search_block", "SELECT id AS room, id AS block, false AS merged, secret AS postings FROM room WHERE false"),
     ("search_page", "SELECT id AS room, id AS page, secret AS postings FROM room WHERE false"),
-    ("tombstone", "SELECT *, true AS is_private, CAST('' AS text) AS other_owners FROM tombstone"),
+    (
+        "tombstone",
+        "SELECT *, true AS is_private, CAST('' AS text) AS other_owners, CAST(NULL AS int8) AS withdrawal, \
+         (SELECT secret FROM room WHERE false) AS remains FROM tombstone",
+    ),
 ];
 
 /// The schemas that a read-only connection accepts.

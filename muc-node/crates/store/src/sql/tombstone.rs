@@ -22,14 +22,39 @@ macro_rules! reservation {
 }
 pub(crate) use reservation;
 
+/// Expands to the migration step. Release 0.5.0 kept a copy's withdrawal in `owner_hash`, and a room's access and its
+/// predecessor in the record `lineage`. Each record ignores the fields of the others. `$has_predecessor` tests whether
+/// `body`, in CBOR, has the key `destroyed_at`.
+macro_rules! remains {
+    ($add_column:literal, $integer:literal, $bytes:literal, $has_predecessor:literal) => {
+        Step::new(
+            "record the sessions and the messages of destroyed rooms",
+            concat!(
+                concat!("ALTER TABLE tombstone ", $add_column, " withdrawal ", $integer, ";"),
+                concat!("ALTER TABLE tombstone ", $add_column, " remains ", $bytes, ";"),
+                "UPDATE tombstone SET withdrawal = owner_hash WHERE withdrawal IS NULL AND jid LIKE '%!%%.%@%' ESCAPE '!';
+                 INSERT INTO room_record (room, key, body) SELECT room, 'access' || substr(key, 8), body
+                 FROM room_record WHERE key LIKE 'lineage %' ON CONFLICT DO NOTHING;
+                 INSERT INTO room_record (room, key, body) SELECT room, 'predecessor' || substr(key, 8), body
+                 FROM room_record WHERE key LIKE 'lineage %' AND ",
+                $has_predecessor,
+                " ON CONFLICT DO NOTHING"
+            ),
+        )
+    };
+}
+pub(crate) use remains;
+
 pub fn write(shard: Shard, tombstone: &Tombstone) -> Statement<'_> {
-    let Tombstone { jid, destroyed_at, alternate, owner_hash, other_owners, is_private } = tombstone;
+    let Tombstone { jid, destroyed_at, alternate, owner_hash, other_owners, is_private, withdrawal, remains } =
+        tombstone;
     let other_owners = other_owners.iter().map(u64::to_string).collect::<Vec<_>>().join(" ");
     Statement::new(
-        "INSERT INTO tombstone (jid, shard, destroyed_at, alternate, owner_hash, other_owners, is_private, has_bookmarks) \
-         VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?7) \
+        "INSERT INTO tombstone (jid, shard, destroyed_at, alternate, owner_hash, other_owners, is_private, has_bookmarks, \
+         withdrawal, remains) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?7, ?8, ?9) \
          ON CONFLICT (jid) DO UPDATE SET destroyed_at = excluded.destroyed_at, alternate = excluded.alternate, \
          owner_hash = excluded.owner_hash, other_owners = excluded.other_owners, is_private = excluded.is_private, \
+         withdrawal = excluded.withdrawal, remains = excluded.remains, \
          has_bookmarks = tombstone.has_bookmarks OR excluded.has_bookmarks",
         [
             jid.value(),
@@ -39,12 +64,15 @@ pub fn write(shard: Shard, tombstone: &Tombstone) -> Statement<'_> {
             owner_hash.value(),
             Value::Text(other_owners.into()),
             is_private.value(),
+            withdrawal.value(),
+            remains.value(),
         ],
     )
 }
 
 pub fn select(jid: &BareJid) -> Statement<'_> {
-    let sql = "SELECT jid, destroyed_at, alternate, owner_hash, other_owners, is_private FROM tombstone WHERE jid = ?1";
+    let sql = "SELECT jid, destroyed_at, alternate, owner_hash, other_owners, is_private, withdrawal, remains \
+               FROM tombstone WHERE jid = ?1";
     Statement::new(sql, [jid.value()])
 }
 
@@ -56,5 +84,7 @@ pub fn read(c: &mut Columns) -> Result<Tombstone, Corrupt> {
         owner_hash: c.get()?,
         other_owners: c.get::<String>()?.split(' ').filter_map(|hash| hash.parse().ok()).collect(),
         is_private: c.get()?,
+        withdrawal: c.get()?,
+        remains: c.get()?,
     })
 }

@@ -76,6 +76,7 @@ const STEPS: &[Step] = &[
     super::amendments::STEP,
     super::archive::STEP,
     crate::digests::SQLITE_STEP,
+    crate::sql::tombstone::remains!("ADD COLUMN", "INTEGER", "BLOB", "instr(body, x'6c64657374726f7965645f6174') > 0"),
 ];
 
 /// Returns the schema version after all `STEPS`.

@@ -358,14 +358,7 @@ fn undeclared_affiliations_are_found(commit: &mut dyn FnMut(Work), connect: Conn
 fn tombstone_is_kept_whatever_the_clocks_show(backend: &mut dyn Backend, lane: Lane, connect: Connect<'_>) {
     let store = &mut connect();
     assert_eq!(read(store, |db| db.site_time()), None);
-    let tombstone = |name, destroyed_at| Tombstone {
-        jid: bare(name),
-        destroyed_at,
-        alternate: None,
-        owner_hash: None,
-        other_owners: Vec::new(),
-        is_private: false,
-    };
+    let tombstone = |name, destroyed_at| Tombstone { destroyed_at, ..Tombstone::without_room(bare(name)) };
     let old = tombstone("old@rooms.example", NOW);
     let new = tombstone("new@rooms.example", NOW.plus(Tombstone::LIFETIME * 730));
     for (id, trusted) in [(20, NOW), (21, NOW.plus(Tombstone::LIFETIME))] {

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use rusqlite::Connection;
 use tempfile::TempDir;
-use warren_model::{Batch, RoomId, RoomWrite, Row, Seq};
+use warren_model::rows::Tombstone;
+use warren_model::{Batch, RecordRow, RoomId, RoomWrite, Row, Seq};
 use warren_store::conformance::rows::{NOW, bare, message, room, trim, work};
 use warren_store::{Backend, CommitError, Incarnation, LoadLimits, Options, Reader, Routed, Sqlite, StoreError, Work};
 
@@ -42,7 +43,8 @@ fn migration_indexes_the_stored_amendments() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("rooms.db");
     let lane = warren_store::conformance::write_amendments(&mut open(&path).unwrap());
-    let earlier = "DELETE FROM log_amendment; UPDATE meta SET schema = 43";
+    let earlier = "ALTER TABLE tombstone DROP COLUMN withdrawal; ALTER TABLE tombstone DROP COLUMN remains; \
+                   DELETE FROM log_amendment; UPDATE meta SET schema = 43";
     Connection::open(&path).unwrap().execute_batch(earlier).unwrap();
     let mut store = open(&path).unwrap();
     warren_store::conformance::check_amendments(&mut store);
@@ -248,4 +250,31 @@ fn readers_do_not_wait_for_the_writer() {
     shell.execute_batch("COMMIT").unwrap();
     let rows = reader.load_room(&bare("r@rooms.example"), window).unwrap().unwrap();
     assert_eq!(rows.room.low, Seq(5), "committed changes are visible");
+}
+
+#[test]
+fn migration_separates_a_room_s_access_and_predecessor_and_a_copy_s_withdrawal() {
+    let (_dir, path) = temp_store_path();
+    let mut store = open(&path).unwrap();
+    let lane = store.take_over(Incarnation(1), NOW).unwrap().lane;
+    for (id, name, body) in [(1, "new", &b"\xa0"[..]), (2, "again", b"\xa1\x6cdestroyed_at\x07")] {
+        let lineage = RecordRow { key: format!("lineage {name}@b").into(), body: body.into() };
+        let tombstone =
+            Tombstone { owner_hash: Some(9), ..Tombstone::without_room(bare(["x%a.lit@b", "100%@b.lit"][id - 1])) };
+        let rows =
+            vec![Row::Room(room(id as u64, &format!("{name}@b"))), Row::Record(lineage), Row::Tombstone(tombstone)];
+        store.commit(lane, &[work(id as u64, rows)]).unwrap();
+    }
+    drop(store);
+    let raw = Connection::open(&path).unwrap();
+    let earlier = "ALTER TABLE tombstone DROP COLUMN withdrawal; ALTER TABLE tombstone DROP COLUMN remains; \
+                   UPDATE meta SET schema = 47";
+    raw.execute_batch(earlier).unwrap();
+    drop(open(&path).unwrap());
+    let text = |sql: &str| raw.query_row(sql, [], |row| row.get::<_, String>(0)).unwrap();
+    assert_eq!(
+        text("SELECT group_concat(key || length(body), ', ' ORDER BY key) FROM room_record"),
+        "access again@b15, access new@b1, lineage again@b15, lineage new@b1, predecessor again@b15"
+    );
+    assert_eq!(text("SELECT group_concat(jid || withdrawal) FROM tombstone"), "x%a.lit@b9");
 }

@@ -2,6 +2,7 @@
 
 mod access;
 mod all_sites;
+mod destruction;
 mod detached;
 mod fleet;
 mod followed;

@@ -129,6 +129,11 @@ impl Deliberate {
         self.trimmed.contains(&number)
     }
 
+    /// Whether the message is older than the site's present room, for which it is only history.
+    pub fn precedes_room(&self, site: usize, number: usize) -> bool {
+        self.destroyed.contains(&(site, number))
+    }
+
     pub fn is_withheld(&self, site: usize, number: usize) -> bool {
         self.withheld.contains(&(site, number))
     }
@@ -225,7 +230,8 @@ impl Fleet {
         // A standby may have the whole archive.
         let first_ship = if self.shape == Shape::Standby { 2 } else { 1 };
         let outsiders = if matches!(cause, Cause::Password | Cause::DeletedResource) { first_ship } else { last };
-        self.deliberate.withheld.extend((outsiders..=last).flat_map(|site| [(site, first), (site, first + 1)]));
+        let secrets = first..first + if self.shape == Shape::Candidates { 2 } else { 4 };
+        self.deliberate.withheld.extend((outsiders..=last).flat_map(|site| secrets.clone().map(move |it| (site, it))));
         self.deliberate.interruption = None;
         self.configure(0);
         self.wait(SETTLE_SECONDS);
@@ -233,8 +239,18 @@ impl Fleet {
     }
 
     pub fn destroy(&mut self, site: usize) {
-        self.doubt_undelivered();
         let has_copies = matches!(self.shape, Shape::Star | Shape::Standby);
+        let certain = (self.deliberate.doubtful.clone(), self.deliberate.is_unsettled);
+        self.doubt_undelivered();
+        if !has_copies {
+            // The other sites keep their rooms, so only what the destroyed one has not passed on can be lost.
+            let held = self.numbers_on(site);
+            let state = &mut self.deliberate;
+            state
+                .doubtful
+                .retain(|it| certain.0.contains(it) || held.contains(it) || state.deleted.contains(&(site, *it)));
+            state.is_unsettled = certain.1;
+        }
         if has_copies && self.deliberate.is_unsettled {
             self.deliberate.doomed.get_or_insert_default();
         }
@@ -268,7 +284,14 @@ impl Fleet {
         let Some(&max) = self.deliberate.retention.get(&site) else { return false };
         let through = self.deliberate.trimmed_through.get(&site).copied();
         let mut copies = (0..self.shape.sites()).flat_map(|holder| self.messages(holder));
-        if copies.any(|(time, message)| number_of(message.id.as_deref()) == Some(number) && Some(time) <= through) {
+        let written =
+            copies.find(|(_, message)| number_of(message.id.as_deref()) == Some(number)).map(|(time, _)| time);
+        // A comparison offers the newest messages by time, and orders those of one millisecond by their keys.
+        let newer = self
+            .messages(site)
+            .into_iter()
+            .filter(|(time, it)| Some(*time) >= written && number_of(it.id.as_deref()).is_some());
+        if written.is_some() && (written <= through || newer.count() >= max as usize) {
             return true;
         }
         let had: BTreeSet<_> = self.numbers_on(site).into_iter().chain(self.deliberate.deleted_on(site)).collect();

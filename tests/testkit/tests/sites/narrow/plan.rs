@@ -6,7 +6,7 @@ use warren_testkit::rng::Rng;
 pub const FIRST_SECRET: usize = 3000;
 /// The keys below this one name one alert each. This one names so many that they need several log entries.
 pub const STORM: usize = 9;
-const MAX_SKEW_SECONDS: u64 = 90;
+const SKEW_SECONDS: [u64; 4] = [1, 3, 90, 7200];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Shape {
@@ -246,9 +246,6 @@ impl Plan {
                 Step::Withdraw | Step::Recover(_) | Step::EndRecovery(_) | Step::Interrupt(..) => {}
                 Step::Rebuild(site) if rng.below(3) == 0 => steps.extend([Step::Undeclare(site), step]),
                 Step::Destroy => {
-                    // Clocks decide which messages precede a destruction, and a restarted site has not measured them yet.
-                    let has_skew = steps.iter().any(|step| matches!(step, Step::Skew(..)));
-                    steps.extend(has_skew.then_some(Step::Wait(MAX_SKEW_SECONDS * 1000 + 1000)));
                     for next in 0..shape.sites() {
                         steps.extend([Step::DestroyOn((site + next) % shape.sites()), Step::Wait(rng.below(200_000))]);
                     }
@@ -309,7 +306,7 @@ impl Plan {
         let mut steps = vec![Step::EnablePages];
         for site in 0..shape.sites() {
             steps.extend((rng.below(2) == 0).then(|| draw_retention(site, rng)));
-            steps.extend((rng.below(6) == 0).then(|| Step::Skew(site, [1, 3, MAX_SKEW_SECONDS][rng.index(3)])));
+            steps.extend((rng.below(6) == 0).then(|| Step::Skew(site, SKEW_SECONDS[rng.index(4)])));
         }
         let causes = [Cause::DeletedResource, Cause::PeerList, Cause::LastMember, Cause::Suspension, Cause::Password];
         // A site with two candidates would rightly get the messages through the other one.

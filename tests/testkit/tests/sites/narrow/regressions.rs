@@ -6,9 +6,9 @@ use super::plan::Change::{Fire, Resolve, Share, Unlist};
 use super::plan::Response::{self, Acknowledge, AcknowledgeAll, CloseAll};
 use super::plan::Shape::{Candidates, Equal, Standby, Star};
 use super::plan::Step::{
-    BackUp, Cut, Declare, Destroy, EditList, EnableAlerts, EnablePages, EndRecovery, Heal, Interrupt, Isolate, Mute,
-    Notify, Post, Rebuild, Recover, Remove, Respond, Restart, RestartBehind, Restore, Retain, Say, Skew, Trim,
-    Undeclare, Wait, Withdraw,
+    BackUp, Cut, Declare, Destroy, DestroyOn, EditList, EnableAlerts, EnablePages, EndRecovery, Heal, Interrupt,
+    Isolate, Mute, Notify, Post, Rebuild, Recover, Remove, Respond, Restart, RestartBehind, Restore, Retain, Say, Skew,
+    Trim, Undeclare, Wait, Withdraw,
 };
 use super::plan::{Plan, Shape, Step};
 
@@ -400,4 +400,49 @@ fn ship_lacks_only_what_the_retention_of_its_restored_hub_has_refused() {
 fn restored_standby_lacks_only_what_its_hub_has_deleted_before_the_recovery() {
     let before = [Retain(0, 5), Say(2, 0), Say(1, 1), Wait(21_421), Remove(3, 0)];
     check(Standby, &[&before[..], &[Say(2, 2), Say(0, 3), Say(0, 4), Restore(1)]].concat());
+}
+
+#[test]
+fn destroyed_message_does_not_return_from_an_equal_site_whose_clock_is_ahead() {
+    for site in [0, 2] {
+        check(Equal(3), &[Skew(1, 7200), Say(1, 0), Wait(1000), DestroyOn(site), Restart(site)]);
+    }
+}
+
+#[test]
+fn new_room_takes_what_another_site_has_written_around_the_destruction() {
+    check(Candidates, &[Skew(0, 7200), Isolate(1), Say(1, 0), Destroy, Say(1, 1)]);
+    check(Equal(3), &[Skew(0, 7200), Isolate(1), Say(1, 0), DestroyOn(0), Say(1, 1)]);
+}
+
+#[test]
+fn hub_that_is_rebuilt_twice_recovers_from_the_copies_of_both_rooms() {
+    check(Star, &[Rebuild(0), Post(0, 1), Isolate(1), Wait(52_101), Rebuild(0)]);
+    check(Star, &[Say(2, 0), Rebuild(0), Post(0, 1), Isolate(2), Wait(52_101), Rebuild(0)]);
+}
+
+#[test]
+fn releasing_one_site_does_not_undo_the_release_of_another() {
+    check(Candidates, &[Say(0, 4), Restore(0), Recover(0), RestartBehind(0), Say(3, 7)]);
+}
+
+#[test]
+fn recovered_message_that_retention_has_deleted_stays_deleted_with_a_slow_clock() {
+    let loss = [Retain(0, 10), Say(2, 0), Remove(2, 0), Wait(523), Rebuild(0), Recover(0), Wait(20_654)];
+    let first = [Say(1, 3), Say(1, 4), RestartBehind(0), Say(1, 5), Say(2, 6), Say(2, 7), Say(1, 8), Say(1, 9)];
+    check(Star, &[&loss[..], &first, &[Post(2, 14), Say(2, 15), Wait(400_000)]].concat());
+}
+
+#[test]
+fn message_is_shown_on_a_site_that_restarts_just_after_a_destruction_on_all_sites() {
+    for author in 1..3 {
+        let destruction = [DestroyOn(0), DestroyOn(1), DestroyOn(2)];
+        check(Equal(3), &[&destruction[..], &[Say(author, 0), Restart(0), Say(author, 1), Say(0, 2)]].concat());
+    }
+}
+
+#[test]
+fn rebuilt_site_lacks_only_what_its_retention_would_not_keep() {
+    let first = [Say(1, 0), Retain(0, 3), Retain(1, 10), Say(1, 1), Say(1, 2), Say(2, 3), Wait(400_000)];
+    check(Equal(3), &[&first[..], &[Say(0, 7), Say(0, 8), Say(2, 9), Say(0, 11), Trim, Rebuild(1)]].concat());
 }

@@ -106,7 +106,7 @@ impl Federation<'_> {
         match event {
             PeerEvent::SyncStarted(peer, sync) => {
                 self.room.sender().record_join(peer, None);
-                self.room.federation.lineage.save_changes(&self.room.info, &mut self.room.outbox);
+                self.room.federation.access.save_changes(&self.room.info, &mut self.room.outbox);
                 self.room.sender().joins().recall_sequence(peer);
                 self.room.sender().joins().adopt_extensions(peer, sync.extensions);
                 self.room.sender().sequence().negotiate_early_copies(peer, sync);
@@ -129,7 +129,7 @@ impl Federation<'_> {
         let room = &mut *self.room;
         // A notice is not federated, but can take the position of a lost entry too.
         if room.log.head() > room.log.loaded_head() {
-            room.federation.lineage.on_append(&room.info, &room.log, &mut room.outbox);
+            room.federation.save_with_log(&room.info, &room.log, &mut room.outbox);
         }
         self.room.sequence().end_overflowing_peerings();
         self.room.conversation().maintain_conversation();

@@ -155,11 +155,6 @@ impl Joins<'_> {
             && peering.is_replaced_by(resumed.session)
         {
             peering.gap_ledger().restart_acknowledgements(&mut self.room.outbox);
-            // A copy must not serve the destroyed room's entries, even if it has missed the withdrawal.
-            let acked = peering.row().tx_acked;
-            if self.room.info.shares().source() == Some(peer) {
-                self.room.federation.lineage.access.record_destruction(acked);
-            }
         }
         self.room.resumption().check_response(peer, Some(resumed));
         self.room.resumption().offer_archive_to_rebuilt_relay(peer, resumed, fmuc);

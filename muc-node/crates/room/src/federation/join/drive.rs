@@ -49,13 +49,13 @@ impl Joins<'_> {
     /// would otherwise still get the presences and the messages that are not logged.
     pub(in crate::federation) fn end_unshared_downlinks(&mut self) {
         let state = &mut self.room.federation;
-        if !state.lineage.take_ended_period() || state.conversation.is_some() {
+        if !state.access.take_ended_period() || state.conversation.is_some() {
             return;
         }
         let unshared = state.peerings().filter(|(peer, peering)| {
             peering.direction() == Direction::Downlink
                 && peering.state() == PeeringState::Up
-                && state.lineage.access.period(peer.domain().as_str()).is_none()
+                && state.access.period(peer.domain().as_str()).is_none()
         });
         for peer in unshared.map(|(peer, _)| peer.clone()).collect::<Vec<_>>() {
             // A copy gets a withdrawal instead.

@@ -60,7 +60,9 @@ impl Joins<'_> {
     pub(in crate::federation) fn handle_standby_signal(&mut self, peer: &BareJid, signal: &StandbySignal) {
         match signal {
             StandbySignal::Probe => self.handle_probe(peer),
-            StandbySignal::Ready { origin } => self.handle_ready(peer, origin.as_deref()),
+            StandbySignal::Ready { origin, follows_destruction } => {
+                self.handle_ready(peer, origin.as_deref(), *follows_destruction);
+            }
         }
     }
 

@@ -19,7 +19,7 @@ impl Joins<'_> {
         let state = &self.room.federation;
         if !has_left {
             self.resume_suspended_peerings();
-        } else if state.suspended.is_none() && (state.has_peers() || state.lineage.access.periods().next().is_some()) {
+        } else if state.suspended.is_none() && (state.has_peers() || state.access.periods().next().is_some()) {
             self.suspend_peerings();
         }
     }

@@ -134,7 +134,7 @@ impl Joins<'_> {
                     "remembers",
                     self.room.resumption().remembered_period().map(|period| period.as_secs().to_string()),
                 )
-                .attr_opt("destroyed", self.room.federation.lineage.destroyed_at.map(|_| "true"))
+                .attr_opt("destroyed", self.room.federation.predecessor.as_ref().map(|_| "true"))
                 .attr_opt("none", has_nothing.then_some("true"))
                 .attr_opt("complete", start.is_complete.map(|is_complete| is_complete.to_string()));
             let resumed = Restriction::state(fmuc.restriction.and(self.policy().restriction_for(peer)), resumed);

@@ -93,7 +93,7 @@ impl Repair<'_> {
             return;
         }
         let room = &mut *self.room;
-        room.federation.lineage.on_append(&room.info, &room.log, &mut room.outbox);
+        room.federation.save_with_log(&room.info, &room.log, &mut room.outbox);
         room.federation.recovered.save(&mut room.outbox);
         room.outbox.persist(Row::Record(room.log.order().to_record()));
         room.log.trim_history(&room.info);

@@ -152,6 +152,10 @@ impl Repairs {
         self.audits.ledger(peer).map_or(0, Ledger::received_id)
     }
 
+    pub(in crate::federation) fn refused_keys(&self) -> impl Iterator<Item = Key> {
+        self.audits.peers.values().flat_map(|audit| audit.ledger.refusals.keys())
+    }
+
     /// The time of the oldest message that an audit may fetch from `source`.
     pub(super) fn audited_since(&self, state: &FederationState, source: &BareJid) -> UnixMs {
         let joined = self.audits.ledger(source).and_then(|ledger| ledger.since);
@@ -166,7 +170,7 @@ impl Repairs {
             missing.is_some() && self.pulls.iter().any(|(source, pull)| pull.session.is_some() && state.is_up(source));
         let status = ArchiveStatus {
             missing: if is_searching { 0 } else { missing.unwrap_or(0) },
-            withheld_at: state.lineage.access.withheld_at(peer.domain().as_str()),
+            withheld_at: state.access.withheld_at(peer.domain().as_str()),
             is_running: is_searching || pull.is_some_and(Pull::is_busy),
             ..ArchiveStatus::default()
         };
@@ -177,7 +181,10 @@ impl Repairs {
             is_audited: state.peering(peer).is_some_and(|peering| peering.extensions.audit.is_some()),
             is_running: status.is_running || is_checking || audit.is_mutual || self.audits.holes.is_scanning(),
             equal_at: audit.ledger.equal_at,
-            since: self.audited_since(state, peer).max(self.untrimmed_since()).max(state.lineage.first_own_stamp()),
+            since: self
+                .audited_since(state, peer)
+                .max(self.untrimmed_since())
+                .max(state.predecessor.as_ref().map_or_default(|it| it.horizon)),
             is_skipped: audit.is_skipped,
             is_peer_incomplete: audit.ledger.must_check,
             repaired: audit.repaired,
@@ -275,7 +282,7 @@ impl Repair<'_> {
 
     /// Called when a peer has named an entry that a restore has removed from the log.
     pub(in crate::federation) fn audit_after_restore(&mut self) {
-        self.room.federation.lineage.on_loss(&self.room.info, &mut self.room.outbox);
+        self.room.federation.access.on_loss(&self.room.info, &mut self.room.outbox);
         self.audit_after_loss(DELAY_AFTER_SYNC);
     }
 
@@ -498,8 +505,8 @@ impl Repair<'_> {
             return;
         }
         // The peer's earlier checks may have been for a destroyed room.
-        if audit.ledger.has_forgotten(&check) && self.room.federation.lineage.destroyed_at.is_none() {
-            self.room.federation.lineage.on_loss(&self.room.info, &mut self.room.outbox);
+        if audit.ledger.has_forgotten(&check) && self.room.federation.predecessor.is_none() {
+            self.room.federation.access.on_loss(&self.room.info, &mut self.room.outbox);
         }
         audit.ledger.receive(&check, scan.end_of_match(), self.now.wall);
         audit.ledger.must_compare |= check.removals;

@@ -1,16 +1,17 @@
 //! What the room has deleted on purpose. A comparison neither fetches those messages nor counts them as missing.
 //!
-//! Each kind of deletion is one point in time, so the space is bounded. A message from before that point that was really
-//! lost counts as deleted too, because the room cannot tell whether its users have seen it.
+//! Retention is one point in time, so the space is bounded. A message from before that point that was really lost counts
+//! as deleted too, because the room cannot tell whether its users have seen it.
 
 use std::time::Duration;
 
 use jid::BareJid;
-use warren_federation::archive::Archived;
+use warren_federation::archive::{Archived, Point, key_of};
 use warren_model::UnixMs;
 
 use super::{Pull, Repair, Repairs};
 use crate::federation::admission::Bounds;
+use crate::federation::predecessor::Predecessor;
 use crate::room::Room;
 
 impl Repairs {
@@ -26,11 +27,6 @@ fn after(last: UnixMs) -> UnixMs {
 }
 
 impl Repair<'_> {
-    /// Called when the room is created at the address of a destroyed one.
-    pub(crate) fn record_predecessor(&mut self, destroyed_at: UnixMs) {
-        self.room.federation.lineage.record_predecessor(destroyed_at, &self.room.info, &mut self.room.outbox);
-    }
-
     /// The time of the oldest message that retention has kept, or would keep. It needs the index.
     fn retained_since(&self) -> UnixMs {
         let trimmed = self.room.peer_features.repairs.trimmed.newest.written;
@@ -38,27 +34,28 @@ impl Repair<'_> {
     }
 
     /// An administrator who trusts a source for a recovery also asks for the messages of a destroyed room.
-    fn created_at(&self, source: &BareJid, pull: &Pull) -> UnixMs {
-        let shares = self.room.info.shares();
-        let lineage = &self.room.federation.lineage;
+    fn predecessor_for(&self, source: &BareJid, pull: &Pull) -> Option<&Predecessor> {
         if pull.is_called() && self.is_trusted_source(source) {
-            UnixMs(0)
-        } else if shares.is_invited_copy() && shares.source() == Some(source) {
-            // Such a copy is also deleted when its last member leaves. A margin for clocks would cost it new messages.
-            lineage.destroyed_at.unwrap_or_default()
+            None
         } else {
-            lineage.first_own_stamp()
+            self.room.federation.predecessor.as_ref()
         }
+    }
+
+    /// Whether the entry at `point` belongs to a destroyed room at this address.
+    pub(super) fn was_destroyed(&self, source: &BareJid, pull: &Pull, (time, key): Point) -> bool {
+        self.predecessor_for(source, pull).is_some_and(|it| time < it.horizon || it.had(key))
     }
 
     /// The time of the oldest message that the room would take from `source`.
     pub(super) fn wanted_since(&self, source: &BareJid, pull: &Pull) -> UnixMs {
-        self.retained_since().max(self.created_at(source, pull))
+        self.retained_since().max(self.predecessor_for(source, pull).map_or_default(|it| it.horizon))
     }
 
     /// Whether the room has deleted `entry`, or would have.
     pub(super) fn has_deleted(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> bool {
-        entry.time < self.wanted_since(source, pull) || self.was_trimmed(entry)
+        let bounds = self.bounds_for(source, pull, entry);
+        entry.time < bounds.retained_since || bounds.was_trimmed || bounds.was_destroyed
     }
 
     fn was_trimmed(&self, entry: &Archived) -> bool {
@@ -67,7 +64,10 @@ impl Repair<'_> {
         let position =
             if entry.by == *info.jid() { federation.lineage.acked_position(info, log, &entry.id) } else { None };
         let position = position.or_else(|| Some(federation.seen.find(&entry.id, Some(&entry.by))?.1.seq));
-        position.is_some_and(|seq| seq < self.room.peer_features.repairs.trimmed.low)
+        let low = self.room.peer_features.repairs.trimmed.low;
+        // A log without holes has lost a recovered entry only to retention.
+        position.is_some_and(|seq| seq < low)
+            || federation.recovered.contains(key_of(&entry.id, &entry.by)) && self.archive_index().holes(low) == 0
     }
 
     pub(super) fn bounds_for(&self, source: &BareJid, pull: &Pull, entry: &Archived) -> Bounds {
@@ -76,7 +76,7 @@ impl Repair<'_> {
             is_intact: !pull.is_called() && self.is_intact_at(source, entry.time),
             retained_since: self.retained_since(),
             was_trimmed: self.was_trimmed(entry),
-            created_at: self.created_at(source, pull),
+            was_destroyed: self.was_destroyed(source, pull, (entry.time, key_of(&entry.id, &entry.by))),
         }
     }
 }

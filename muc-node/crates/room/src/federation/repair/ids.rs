@@ -47,6 +47,14 @@ impl RecoveredIds {
         ids
     }
 
+    pub(in crate::federation) fn keys(&self) -> impl Iterator<Item = Key> {
+        self.blocks.values().flatten().copied()
+    }
+
+    pub(super) fn contains(&self, key: Key) -> bool {
+        self.blocks.values().any(|keys| keys.contains(&key))
+    }
+
     /// Whether the message whose id encodes this position is now at another one.
     pub(in crate::federation) fn has_moved(&self, epoch: Epoch, seq: Seq) -> bool {
         self.refilled.contains(&(epoch, seq))
@@ -97,12 +105,11 @@ fn save_record(key: &str, value: &impl serde::Serialize, outbox: &mut Outbox) {
 impl Repair<'_> {
     /// Whether a message that arrives through a peering is already in the log as a recovered one.
     pub(in crate::federation) fn has_recovered(&self, id: &str, by: &BareJid) -> bool {
-        let blocks = &self.room.federation.recovered.blocks;
-        if blocks.is_empty() {
+        let recovered = &self.room.federation.recovered;
+        if recovered.blocks.is_empty() {
             return false;
         }
         let key = key_of(id, by);
-        blocks.values().any(|keys| keys.contains(&key))
-            || self.archive_index().get_loaded(key).is_some_and(|item| item.is_recovered())
+        recovered.contains(key) || self.archive_index().get_loaded(key).is_some_and(|item| item.is_recovered())
     }
 }

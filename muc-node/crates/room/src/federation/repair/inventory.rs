@@ -93,7 +93,7 @@ pub fn recreated_config(room: &BareJid, site: &Site, now: Now) -> RoomConfig {
 pub fn revives_destroyed_room(tombstone: &Tombstone, stanza: &Stanza, site: &Site) -> bool {
     let Some((call, recovery)) = Call::read(stanza, site).zip(site.recovery.as_ref()) else { return false };
     let is_detached = call.details.iter().any(|details| details.attr("detached").is_some());
-    !is_detached || tombstone.destroyed_at >= recovery.started
+    tombstone.follows_room() && (!is_detached || tombstone.destroyed_at >= recovery.started)
 }
 
 /// Whether `stanza` comes from the copy of a missing room that a recovery may yet create. An error would detach it.

@@ -175,7 +175,7 @@ impl Repair<'_> {
             pull.want(Range::ALL);
             pull.save(&call.source, &mut self.room.outbox);
             let is_promoted = self.topology().is_promoted();
-            self.room.federation.lineage.on_recovery(&self.room.info, is_promoted, &mut self.room.outbox);
+            self.room.federation.access.on_recovery(&self.room.info, is_promoted, &mut self.room.outbox);
             self.room.joins().invite_forgotten_peer(&call.source);
             self.room.files().verify_files();
         }
@@ -302,7 +302,7 @@ impl Repair<'_> {
             if range == Range::ALL {
                 pull.missing.recount();
             }
-            let access = &self.room.federation.lineage.access;
+            let access = &self.room.federation.access;
             let wants_admissions = self.policy().is_own_standby(source)
                 && access
                     .periods()

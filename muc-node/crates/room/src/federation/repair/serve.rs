@@ -150,7 +150,7 @@ impl Repair<'_> {
         match &job.request {
             Request::Compare { no_wait: false, .. } if self.expects_sync_with(peer) => Some(Response::Wait),
             Request::Admissions if self.policy().is_standby_pair(peer) => {
-                let periods = self.room.federation.lineage.access.periods();
+                let periods = self.room.federation.access.periods();
                 Some(Response::Admissions(periods.map(|(site, period)| (site.into(), period.since())).collect()))
             }
             Request::Admissions => Some(Response::Equal),
@@ -258,9 +258,9 @@ impl Repair<'_> {
             describe_range(&mut wanted, range, Sum(digest, count), is_upstream, kept_from)?
         };
         if let Some(lacks_withheld) = lacks_withheld {
-            let lineage = &mut self.room.federation.lineage;
-            lineage.access.record_comparison(peer.domain().as_str(), lacks_withheld, self.now.wall);
-            lineage.save_changes(&self.room.info, &mut self.room.outbox);
+            let access = &mut self.room.federation.access;
+            access.record_comparison(peer.domain().as_str(), lacks_withheld, self.now.wall);
+            access.save_changes(&self.room.info, &mut self.room.outbox);
         }
         Ok(response)
     }

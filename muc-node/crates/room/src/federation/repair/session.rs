@@ -311,9 +311,9 @@ impl Repair<'_> {
                 self.accept_archive_page(source, pull, session, entries, &unwanted);
             }
             (Request::Admissions, Response::Admissions(sites)) => {
-                let lineage = &mut self.room.federation.lineage;
-                let confirmed = sites.iter().filter(|(site, since)| lineage.access.confirm(site, **since)).count();
-                lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
+                let state = &mut self.room.federation;
+                let confirmed = sites.iter().filter(|(site, since)| state.access.confirm(site, **since)).count();
+                state.save_with_log(&self.room.info, &self.room.log, &mut self.room.outbox);
                 if confirmed > 0 && !pull.is_called() {
                     self.announce_archive();
                 }
@@ -349,6 +349,7 @@ impl Repair<'_> {
                     is_settled &= local >= state;
                     (local < state && !is_skipped).then_some(Detail::Whole)
                 }
+                None if self.was_destroyed(source, pull, point) => None,
                 None if time < session.fetches_from => {
                     is_settled = false;
                     (state != State::Intact && !is_skipped).then_some(Detail::Whole)

@@ -11,7 +11,7 @@ impl Repair<'_> {
     /// the source.
     pub(super) fn withdrawn_ranges(&self, memo: &mut Memo) -> Result<Vec<Range>, Unread> {
         let mut ranges = Vec::new();
-        for start in self.room.federation.lineage.access.withdrawals() {
+        for start in self.room.federation.access.withdrawals() {
             let before = self.received(memo, Range::ALL, Seq(start.0.saturating_sub(1)), Order::Newest)?;
             let first = before.map_or(Range::ALL.0, |(time, key)| (time, key.saturating_add(1)));
             let after = self.received(memo, Range(first, Range::ALL.1), Seq(u64::MAX), Order::FirstLogged)?;

@@ -164,11 +164,10 @@ impl Resumption<'_> {
     pub(in crate::federation) fn check_for_lost_entries(&mut self, peer: &BareJid, h: Option<&str>) {
         let located = h.and_then(|h| Positions::of(self.room, peer).locate(h));
         let room = &mut *self.room;
-        let lineage = &mut room.federation.lineage;
         if let Some(Located::LostAfter(cut)) = located
-            && lineage.is_new_cut(cut)
+            && room.federation.lineage.is_new_cut(cut)
         {
-            lineage.on_append(&room.info, &room.log, &mut room.outbox);
+            room.federation.save_with_log(&room.info, &room.log, &mut room.outbox);
             // The audit gets everything back from an equal site.
             if !self.policy().is_equal(peer) {
                 self.room.outbox.push(crate::Effect::LossDetected);

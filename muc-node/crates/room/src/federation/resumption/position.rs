@@ -199,7 +199,7 @@ impl Positions<'_> {
     /// The position that `h` stands for, unless the peer may not resume from there.
     fn confirmed(self, h: &str) -> Option<Seq> {
         let state = self.topology.state;
-        let shared_after = state.lineage.access.period(self.peer.domain().as_str()).map(|period| period.head);
+        let shared_after = state.access.period(self.peer.domain().as_str()).map(|period| period.head);
         // An upstream room has acknowledged all that it was owed from the ended periods.
         let is_uplink = state.peering(self.peer).is_some_and(|peering| peering.direction() == Direction::Uplink);
         let start = if is_uplink { shared_after } else { Some(self.floor()) };

@@ -1,11 +1,12 @@
 //! Limits the sync after a move between the hub and the standby to the messages that one side lacks.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use jid::BareJid;
 use warren_federation::{Fmuc, Resumed};
-use warren_model::{LogKind, Seq};
+use warren_model::{LogKind, Seq, UnixMs};
 use warren_xmpp::El;
 
 use super::{Resumption, gap_notices};
@@ -28,6 +29,18 @@ impl Covered {
             _ => return false,
         };
         self.0.get(origin).is_some_and(|newest| logged.row.seq <= *newest) && !gap_notices::has_report(logged)
+    }
+}
+
+/// The position and the time of the first and the last of this room's own messages among those that it has loaded. The
+/// recent ids omit them.
+#[derive(Debug, Default)]
+pub(in crate::federation) struct OwnMessages(Vec<(Seq, UnixMs)>);
+
+impl OwnMessages {
+    pub(in crate::federation) fn of(messages: &[Arc<DecodedRow>]) -> Self {
+        let mut own = messages.iter().filter(|logged| logged.row.ingress.is_none() && !notice::is_local_only(logged));
+        Self([own.next(), own.next_back()].into_iter().flatten().map(|it| (it.row.seq, it.row.at)).collect())
     }
 }
 
@@ -80,15 +93,13 @@ impl Resumption<'_> {
             state.peering(info.shares().source()?).and_then(|peering| peering.gaps.acked_since()).unwrap_or(acked);
         let remembered_since = resumed.remembers.map_or_default(|period| self.now.wall.minus(period));
 
-        // A reloaded room has the ids of its own messages only in the join history.
-        let history = self.room.log.history().iter();
-        let own = history.filter(|logged| logged.row.ingress.is_none() && !notice::is_local_only(logged));
-        let messages = own.map(|logged| (info.jid(), logged.row.seq, logged.row.at)).chain(state.seen.arrivals());
+        let own = state.loaded_own.0.iter().map(|(seq, at)| (info.jid(), *seq, *at));
+        let messages = own.chain(state.seen.arrivals());
         let starts = messages.filter(|(origin, ..)| self.is_in_subtree(origin)).filter_map(|(origin, seq, at)| {
             let before = Seq(seq.0.saturating_sub(1));
             match covered.0.get(origin) {
                 Some(newest) if seq <= *newest => None,
-                Some(newest) if seq <= acked.min(self.room.log.loaded_head()) => Some(*newest),
+                Some(newest) if seq <= self.room.log.loaded_head() => Some(*newest),
                 None if at < remembered_since => None,
                 _ => Some(before),
             }

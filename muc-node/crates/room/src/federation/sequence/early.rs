@@ -80,6 +80,11 @@ impl Overtaking {
     pub(in crate::federation) fn awaits_turn(&self, id: &str) -> bool {
         self.arrivals.waiting(id).is_some()
     }
+
+    /// The stanza ids of the messages that have recently arrived early, each with its issuer.
+    pub(in crate::federation) fn arrived_ids(&self) -> impl Iterator<Item = (&str, &BareJid)> {
+        self.arrivals.iter().map(|arrival| (&*arrival.id, &arrival.origin))
+    }
 }
 
 impl FederationState {

@@ -299,9 +299,7 @@ impl Sequence<'_> {
         let reflected = stanza_id.filter(|_| received.moderation.is_none());
         let reflected = reflected.and_then(|id| self.sender().resolve_reflection(peer, from.resource(), fmuc, id));
         let user = user.filter(|user| user.to_bare() != *peer);
-        let written_at = || self.topology().local_written_at(peer, fmuc, self.now.wall).unwrap_or(sent_at);
-        let delayed_since = received.delay_stamp().map(|_| written_at());
-        let live = Route::Live { is_declined: content.is_none(), delayed_since };
+        let live = Route::Live { is_declined: content.is_none() };
         let candidate = Candidate {
             peer,
             route: if reflected.is_some() { Route::Reflection } else { live },

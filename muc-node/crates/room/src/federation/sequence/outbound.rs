@@ -24,7 +24,7 @@ use crate::state::{DecodedRow, Nick, Occupant};
 impl Sequence<'_> {
     /// Sends a new log entry to every peer that is connected and up to date, except the peer that it came from.
     pub(crate) fn federate_row(&mut self, logged: &Arc<DecodedRow>) {
-        self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
+        self.room.federation.save_with_log(&self.room.info, &self.room.log, &mut self.room.outbox);
         self.room.federation.record_own_message_id(logged, &self.room.info);
         self.room.peer_features.status.on_logged(logged);
         if self.room.federation.has_peers() {

@@ -103,7 +103,7 @@ impl Sharing<'_> {
         let version = snapshot.version.min(Version(recovery.started.0.saturating_sub(1)));
         let mut report = CopyReport { recovery: recovery.id.clone(), ..CopyReport::default() };
         if !is_restored && !self.may_continue(copy, &snapshot.origin) {
-            return CopyReport { mismatch: Some(Mismatch::OtherRoom), ..report };
+            return self.report_on_other_room(snapshot, report);
         }
         let journal = &self.room.peer_features.offers.state_recovery.journal;
         let has_newest_settings = !journal.overrides(EVERYBODY, version) && version >= journal.trusted;
@@ -122,6 +122,7 @@ impl Sharing<'_> {
             self.store_identity(|identity| {
                 if identity.origin.is_none() || is_trusted && !identity.is_certain {
                     identity.origin = Some(snapshot.origin.clone());
+                    identity.lost.clone_from(&snapshot.lost);
                 }
                 identity.is_certain |= is_trusted;
             });
@@ -140,11 +141,11 @@ impl Sharing<'_> {
             report.unconfirmed += u64::from(!is_adopted && *theirs > ours);
             is_adopted && !injected(self.room.hooks.faults().access_not_recovered)
         });
-        let shared = self.room.federation.lineage.access.periods().map(|(site, _)| Box::from(site)).collect();
+        let shared = self.room.federation.access.periods().map(|(site, _)| Box::from(site)).collect();
         self.adopt(&changes);
         if is_restored {
             self.extend_periods(&changes, &shared, self.room.log.loaded_head());
-        } else if self.room.federation.lineage.destroyed_at.is_none() {
+        } else if self.room.federation.predecessor.is_none() {
             self.extend_periods(&changes, &shared, Seq(0));
         }
         let journal = &mut self.room.peer_features.offers.state_recovery.journal;
@@ -157,6 +158,21 @@ impl Sharing<'_> {
             journal.save(self.room.info.jid(), &mut self.room.outbox);
         }
         report
+    }
+
+    /// If a room is lost twice, its copies may follow different sessions. The room then takes the messages of both, but the
+    /// members and the settings only of the one that it continues.
+    fn report_on_other_room(&self, snapshot: &Snapshot, report: CopyReport) -> CopyReport {
+        let mut ours = self.room.peer_features.offers.state_recovery.identity.sessions();
+        let mismatch = if !ours.any(|session| *session == snapshot.origin || snapshot.lost.contains(session)) {
+            Some(Mismatch::OtherRoom)
+        } else if snapshot.notes.applied_to(RoomConfig::default()).members_only && !self.room.info.config().members_only
+        {
+            Some(Mismatch::Opened)
+        } else {
+            None
+        };
+        CopyReport { mismatch, origin: mismatch.is_none().then(|| snapshot.origin.clone()), ..report }
     }
 
     /// The room has only forgotten the adopted members, so their sites also get the entries after the position `loss`.
@@ -173,11 +189,11 @@ impl Sharing<'_> {
         sender.update_access();
         for site in sites {
             if !shared.contains(site.as_str()) {
-                sender.federation.lineage.access.undo_withdrawal(site.as_str(), loss);
+                sender.federation.access.undo_withdrawal(site.as_str(), loss);
             }
             sender.record_join(&site, Some(loss));
         }
-        sender.federation.lineage.save_changes(sender.info, sender.outbox);
+        sender.federation.access.save_changes(sender.info, sender.outbox);
     }
 
     /// Whether this room may take the place of the lost room `origin`, which `copy` has followed.

@@ -36,12 +36,11 @@ impl PeerFeature<'_, Offers> {
 
     pub(super) fn delegation_for(&self, standby: &BareJid) -> Delegation {
         let info = self.room.info;
-        let lineage = &self.room.federation.lineage;
+        let state = self.room.federation;
         let sites = self.offers_to_ships().filter_map(|(copy, offer)| {
             // A suspended site has no period.
-            let since = lineage.access.period(copy.domain().as_str())?.since();
-            let is_deliberate =
-                lineage.destroyed_at.is_some() || lineage.access.has_ended_period(copy.domain().as_str());
+            let since = state.access.period(copy.domain().as_str())?.since();
+            let is_deliberate = state.predecessor.is_some() || state.access.has_ended_period(copy.domain().as_str());
             let terms =
                 SiteTerms { requires: offer.narrowed_at, since, is_deliberate, remote: info.remote_policy(copy) };
             Some((copy.domain().as_str().into(), terms))
@@ -75,9 +74,9 @@ impl Sharing<'_> {
             for (site, terms) in admitted {
                 let first = room.log.history().iter().find(|logged| logged.written_at() >= terms.since);
                 let before = first.map(|logged| Seq(logged.row.seq.0.saturating_sub(1)));
-                room.federation.lineage.access.adopt(site, terms.since, before, present);
+                room.federation.access.adopt(site, terms.since, before, present);
             }
-            room.federation.lineage.on_append(&room.info, &room.log, &mut room.outbox);
+            room.federation.save_with_log(&room.info, &room.log, &mut room.outbox);
         }
     }
 

@@ -5,24 +5,20 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use bytes::Bytes;
 use jid::BareJid;
-use warren_federation::sharing::copy::{kind_at, on_demand_upstream};
+use warren_federation::sharing::copy::on_demand_upstream;
 use warren_federation::sharing::terms::Assembly;
 use warren_federation::sharing::{
-    self, Detachment, Header, LocalAccess, Objection, Signal, Source, Withdrawal, element, id_of, presence, version_of,
+    self, Detachment, Header, LocalAccess, Source, Withdrawal, element, presence, version_of,
 };
-use warren_federation::{Control, CopyKind, Event, Fmuc, Site, Version, wire};
-use warren_model::conversation::is_conversation;
+use warren_federation::{CopyKind, Event, wire};
 use warren_model::fault::injected;
-use warren_model::rows::Tombstone;
-use warren_model::{Affiliation, LogKind, PeeringState, RoomConfig, RoomInstance, Row, UnixMs};
-use warren_xmpp::{Condition, PresenceType, Stanza, StanzaError, ns};
+use warren_model::{Affiliation, LogKind, PeeringState, RoomConfig, RoomInstance, Row};
+use warren_xmpp::{Condition, Stanza, StanzaError, ns};
 
+use super::Sharing;
 use super::offers::is_final;
-use super::{Offers, Sharing};
 use crate::feature::{config, destroy};
-use crate::federation::{PeerFeature, conversation};
 use crate::io::Deletion;
 use crate::notice::{self, NoticeKind};
 use crate::state::DecodedRow;
@@ -31,74 +27,7 @@ const CHECK_ID: &str = "check";
 /// The longest interval at which a detached copy asks for a new offer.
 const MAX_PROBE_DELAY: Duration = Duration::from_hours(1);
 
-/// The response for a room that `tombstone` has replaced, if the stanza comes from its former source or copy.
-pub fn response_from_tombstone(tombstone: &Tombstone, stanza: &Stanza, site: &Site) -> Option<Bytes> {
-    let peer = stanza.head.from.as_ref().filter(|_| stanza.head.type_ == PresenceType::Available)?.to_bare();
-    site.peers.get(peer.domain().as_str()).filter(|peer| !peer.suspended)?;
-    let fmuc = Fmuc::read(&stanza.content)?;
-    if is_conversation(&tombstone.jid) {
-        return fmuc.conversation.filter(|offer| offer.is_continued).and_then(|_| conversation::refusal(stanza, site));
-    }
-    let is_copy = kind_at(&tombstone.jid, site) == CopyKind::Invited;
-    let withdrawn_at = tombstone.owner_hash.filter(|_| is_copy).map(Version);
-    let (version, response) = if let Some(Control::Sharing(Signal::Offer(part))) = &fmuc.control {
-        let offered = version_of(stanza.head.id.as_deref()?)?;
-        let stored = withdrawn_at.filter(|stored| part.header.may_predate(offered, *stored))?;
-        (stored, Objection { is_deleted: true, ..Objection::default() }.to_element())
-    } else if fmuc.stored_offer.is_some() && (!is_copy || withdrawn_at.is_some()) {
-        (Version(tombstone.destroyed_at.0), Withdrawal::Destroyed.to_element())
-    } else {
-        return None;
-    };
-    Some(presence(&tombstone.jid, &peer, Some(&id_of(version)), wire::control_element().child(response)))
-}
-
-impl PeerFeature<'_, Offers> {
-    /// The end of the versions of an earlier room at this address. The end of a relay is no decision about the room,
-    /// and a standby issues no versions.
-    pub(super) fn predecessor_version(&self) -> Option<Version> {
-        let info = self.room.info;
-        let is_relay = kind_at(info.jid(), info.site()) == CopyKind::Invited || info.shares().delegation().is_some();
-        if is_relay { None } else { self.room.federation.lineage.destroyed_at.map(|time| Version(time.0)) }
-    }
-
-    /// Responds in place of the tombstone to a copy that has missed the destruction of an earlier room at this address.
-    /// Returns false for any other copy.
-    pub(super) fn ends_copy_of_predecessor(&mut self, copy: &BareJid, stored: Version) -> bool {
-        let Some(end) = self.predecessor_version().filter(|end| Version::NONE < stored && stored < *end) else {
-            return false;
-        };
-        // This room has issued that version itself, after the clock was set back.
-        if self
-            .state
-            .by_copy
-            .get(copy)
-            .is_some_and(|it| [it.state.version(), it.state.acknowledged()].contains(&stored))
-        {
-            return false;
-        }
-        self.send_signal(copy, Some(&id_of(end)), Withdrawal::Destroyed.to_element());
-        true
-    }
-}
-
 impl Sharing<'_> {
-    /// Ends a copy that has missed the destruction of its source, when a later room at that address sends an offer or a
-    /// withdrawal. Returns whether the copy has ended. That room repeats an offer, which then creates a new copy.
-    pub(super) fn ends_for_successor(&mut self, peer: &BareJid, header: &Header) -> bool {
-        let Some(source) = self.room.info.shares().active_source().filter(|it| it.room == *peer) else { return false };
-        // A copy that is cut off may have followed a still earlier room, which was lost.
-        let has_ended = |end: &Version| Version::NONE < source.version() && source.version() < *end;
-        if let Some(end) = header.replaces.filter(has_ended)
-            && !source.is_same_room(header)
-            && !source.is_cut_off()
-        {
-            self.handle_withdrawal(peer, Some(&id_of(end)), &Header::default(), Withdrawal::Destroyed);
-            return true;
-        }
-        false
-    }
-
     pub(super) fn handle_withdrawal(&mut self, peer: &BareJid, id: Option<&str>, header: &Header, kind: Withdrawal) {
         let Some(source) = self.room.info.shares().source.clone().filter(|source| source.room == *peer) else {
             return self.room.offers().send_signal(peer, id, sharing::accepted());
@@ -106,28 +35,30 @@ impl Sharing<'_> {
         if self.informs_recovering_source(peer, id, header) {
             return;
         }
-        let is_outdated = id.and_then(version_of).is_some_and(|it| header.may_predate(it, source.version()));
-        let is_same_room = match header.session {
-            Some(_) => source.is_same_room(header),
-            // The room that a detached copy has followed may have been replaced since.
-            None => !source.is_cut_off(),
-        };
-        if is_outdated && kind != Withdrawal::Destroyed {
-            return self.object(peer, is_same_room.then_some(&BTreeMap::new()));
+        let is_same_room = source.is_same_room(header);
+        if id.and_then(version_of).is_some_and(|it| header.may_predate(it, source.version())) {
+            // A destroyed room can adopt nothing. If it is the source, its tombstone answers the next join.
+            if kind != Withdrawal::Destroyed {
+                self.object(peer, is_same_room.then_some(&BTreeMap::new()));
+            }
+            return;
         }
         self.room.offers().send_signal(peer, id, sharing::accepted());
-        if is_outdated || !is_same_room {
+        if !is_same_room {
             return self.detach(Detachment::Lost);
         }
         if header.overrides.is_some() && source.is_replaced_by(header) {
             self.save_snapshot();
         }
+        self.apply_withdrawal(&source, id, kind);
+    }
+
+    pub(super) fn apply_withdrawal(&mut self, source: &Source, id: Option<&str>, kind: Withdrawal) {
+        let peer = &source.room;
         self.room.federation.sharing.has_heard_source = true;
         self.change_source(|source| source.offer = id.map(str::to_owned));
         if kind == Withdrawal::Destroyed {
-            let room = &mut *self.room;
-            room.federation.lineage.access.record_destruction(room.log.head());
-            room.federation.lineage.save_changes(&room.info, &mut room.outbox);
+            self.record_destruction();
         }
         match kind {
             _ if source.is_withdrawn => {}
@@ -138,20 +69,24 @@ impl Sharing<'_> {
                 config::change(self.room, closed);
                 self.end_copy(peer);
             }
-            Withdrawal::Destroyed if source.kind == CopyKind::Followed => self.destroy_followed_copy(id),
+            Withdrawal::Destroyed if source.kind == CopyKind::Followed => {
+                self.store_source(|source| source.is_withdrawn = true);
+                self.delete_copy("the room was deleted for all sites");
+            }
             Withdrawal::Unshared | Withdrawal::Destroyed => self.end_copy(peer),
         }
     }
 
-    /// `id` is that of the withdrawal, and so the time of the destruction.
-    fn destroy_followed_copy(&mut self, id: Option<&str>) {
-        let mut tombstone = crate::tombstone::new(self.room, None, None);
-        // The copy of a later room must accept what was written there before this site has learned of the destruction.
-        if let Some(version) = id.and_then(version_of) {
-            tombstone.destroyed_at = tombstone.destroyed_at.min(UnixMs(version.0));
-        }
-        self.room.outbox.persist(Row::Tombstone(tombstone));
-        destroy::destroy_room(self.room, Deletion::Withdrawn, Some("the room was deleted for all sites"), None, None);
+    /// Keeps the copy's entries from any later room at its source's address.
+    pub(super) fn record_destruction(&mut self) {
+        let room = &mut *self.room;
+        room.federation.access.record_destruction(room.log.head());
+        room.federation.access.save_changes(&room.info, &mut room.outbox);
+    }
+
+    fn delete_copy(&mut self, reason: &str) {
+        self.room.outbox.persist(Row::Tombstone(crate::tombstone::new(self.room, None, None)));
+        destroy::destroy_room(self.room, Deletion::Withdrawn, Some(reason), None, None);
     }
 
     fn end_copy(&mut self, source: &BareJid) {
@@ -186,13 +121,7 @@ impl Sharing<'_> {
         let shares = self.room.info.shares();
         let is_due = shares.is_invited_copy() && !self.room.peer_features.offers.keeps_loaded(&self.room.info);
         if is_due && !self.room.lifecycle.is_closed() {
-            // The tombstone keeps the version, so that an older offer does not create the copy again.
-            if let Some(version) = shares.source.as_ref().map(Source::version).filter(|it| *it != Version::NONE) {
-                let tombstone = crate::tombstone::new(self.room, None, None);
-                self.room.outbox.persist(Row::Tombstone(Tombstone { owner_hash: Some(version.0), ..tombstone }));
-            }
-            let reason = Some("the room is no longer shared with this site");
-            destroy::destroy_room(self.room, Deletion::Withdrawn, reason, None, None);
+            self.delete_copy("the room is no longer shared with this site");
         }
         is_due
     }

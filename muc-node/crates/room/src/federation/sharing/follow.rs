@@ -6,7 +6,9 @@ use bytes::Bytes;
 use jid::BareJid;
 use warren_federation::sharing::copy::{authorize, initial_config, is_offer, on_demand_upstream};
 use warren_federation::sharing::terms::Assembly;
-use warren_federation::sharing::{self, Detachment, Notes, Objection, Part, Source, element, id_of, version_of};
+use warren_federation::sharing::{
+    self, Detachment, MAX_REPLACED_SESSIONS, Notes, Objection, Part, Source, element, id_of, version_of,
+};
 use warren_federation::{CopyKind, Event, JoinRefusal, PeeringEvent, wire};
 use warren_model::{Affiliation, AffiliationRow, PeeringState, Seq};
 use warren_xmpp::{Condition, El, ErrorType, Stanza, ns};
@@ -50,6 +52,8 @@ impl Sharing<'_> {
             kind,
             session: None,
             origin: None,
+            lost: Vec::new(),
+            follows_destruction: false,
             offer: None,
             is_withdrawn: false,
             local_access: None,
@@ -62,7 +66,7 @@ impl Sharing<'_> {
             former: None,
             queued_bans: BTreeMap::new(),
         };
-        self.room.federation.lineage.access.keep_local(Seq(0));
+        self.room.federation.access.keep_local(Seq(0));
         self.change_shares(|shares| shares.source = Some(source));
     }
 
@@ -136,6 +140,10 @@ impl Sharing<'_> {
         if old.is_replaced_by(header) {
             self.save_snapshot();
         }
+        if old.is_destroyed_before(header) {
+            // Only a withdrawn copy has outlived that destruction.
+            self.record_destruction();
+        }
         let is_new_hub = old.former.as_ref().is_some_and(|former| former != peer);
         if !old.is_withdrawn && (is_new_hub || !old.is_same_room(header)) {
             self.keep_forgotten_bans(&offer.entries);
@@ -149,6 +157,8 @@ impl Sharing<'_> {
                 source.origin.clone_from(&header.origin);
             }
             source.session = Some(header.session.clone().unwrap_or_default());
+            source.follows_destruction =
+                !header.replaces.is_empty() || old.follows_destruction && old.is_same_room(header);
             source.offer = Some(id.to_owned());
             source.is_withdrawn = false;
             source.local_access = None;
@@ -158,6 +168,9 @@ impl Sharing<'_> {
             if !old.is_same_room(header) {
                 // A source that has forgotten its owners would refuse their bans, which therefore stay on this site.
                 source.queued_bans.clear();
+                source.lost =
+                    old.original().into_iter().chain(&old.lost).take(MAX_REPLACED_SESSIONS).cloned().collect();
+                source.lost.retain(|_| !old.is_destroyed_before(header));
             }
             source.last_invitation = offer.invitations.iter().map(|it| it.serial).fold(old.last_invitation, u64::max);
         });

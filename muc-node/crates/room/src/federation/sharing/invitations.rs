@@ -225,8 +225,8 @@ impl Sharing<'_> {
         });
         for site in &new_routes {
             self.room.sender().update_access();
-            self.room.federation.lineage.inherit(site);
-            self.room.federation.lineage.on_append(&self.room.info, &self.room.log, &mut self.room.outbox);
+            self.room.federation.access.inherit_from_departed_hub(site);
+            self.room.federation.save_with_log(&self.room.info, &self.room.log, &mut self.room.outbox);
         }
     }
 

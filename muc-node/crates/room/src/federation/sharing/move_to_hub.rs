@@ -124,13 +124,12 @@ impl Sharing<'_> {
     /// Makes this room a copy, if `header` is that of the offer for which it has asked.
     pub(super) fn finish_move(&mut self, hub: &BareJid, header: &Header) {
         if self.move_target().as_ref() == Some(hub) && header.moved == Some(self.room.info.instance().to_string()) {
-            let shared_after =
-                self.room.federation.lineage.access.period(hub.domain().as_str()).map(|period| period.head);
+            let shared_after = self.room.federation.access.period(hub.domain().as_str()).map(|period| period.head);
             self.become_copy(hub.clone(), CopyKind::Followed);
             self.store_source(|source| source.confirmed_through = shared_after);
             let room = &mut *self.room;
-            room.federation.lineage.access.keep_local(shared_after.unwrap_or(room.log.head()));
-            room.federation.lineage.on_append(&room.info, &room.log, &mut room.outbox);
+            room.federation.access.keep_local(shared_after.unwrap_or(room.log.head()));
+            room.federation.save_with_log(&room.info, &room.log, &mut room.outbox);
         }
     }
 

@@ -300,7 +300,7 @@ impl PeerFeature<'_, Offers> {
     pub(super) fn header(&self) -> Header {
         let origin = self.room.info.shares().source.as_ref().and_then(Source::original).cloned();
         let session = Some(self.room.info.instance().to_string());
-        Header { session, origin, replaces: self.predecessor_version(), ..Header::default() }
+        Header { session, origin, replaces: self.destroyed_sessions().to_vec(), ..Header::default() }
     }
 
     pub(super) fn send_offer(&mut self, copy: &BareJid) {
@@ -406,9 +406,8 @@ impl PeerFeature<'_, Offers> {
     /// Tells the copies that this room ends. One that misses this learns it from the room's tombstone.
     pub(in crate::federation) fn withdraw_all_offers(&mut self) {
         let header = self.header();
-        // The end of a relay is no decision about the room.
-        let is_relay = self.room.info.shares().is_invited_copy() && self.room.info.shares().source().is_some();
-        let withdrawal = if is_relay { Withdrawal::Detach } else { Withdrawal::Destroyed };
+        let withdrawal =
+            if self.room.info.shares().is_active_relay() { Withdrawal::Detach } else { Withdrawal::Destroyed };
         for (copy, offer) in std::mem::take(&mut self.state.by_copy) {
             if !offer.has_ended() && self.policy().is_allowed_peer(&copy) {
                 let id = id_of(offer.state.version().next(self.now.wall));

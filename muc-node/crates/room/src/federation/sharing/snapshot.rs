@@ -39,7 +39,12 @@ impl Sharing<'_> {
             notes.settings = serialised_settings(self.room.info.config());
         }
         notes.service_bans = self.room.info.shares().delegation().map_or_default(|delegation| delegation.bans.clone());
-        Some(Snapshot { origin: source.original()?.clone(), version: source.version(), notes })
+        Some(Snapshot {
+            origin: source.original()?.clone(),
+            lost: source.lost.clone(),
+            version: source.version(),
+            notes,
+        })
     }
 
     pub(super) fn save_snapshot(&mut self) {

@@ -32,12 +32,21 @@ const NOT_SHARED: &str = "the room is no longer shared between the two sites";
 pub(super) struct Identity {
     /// The session of that room.
     pub origin: Option<String>,
+    /// The lost rooms that had preceded it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost: Vec<String>,
     /// No copy of another room is accepted any more.
     pub is_certain: bool,
     /// A recovery has created this room, and not a user who has merely chosen the same name.
     pub is_recreated: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub moved_from: Option<MovedFrom>,
+}
+
+impl Identity {
+    pub fn sessions(&self) -> impl Iterator<Item = &String> {
+        self.origin.iter().chain(&self.lost)
+    }
 }
 
 impl Record for Identity {
@@ -134,13 +143,12 @@ impl PeerFeature<'_, Offers> {
         let header = self.header();
         let inherited = reports.get(copy).and_then(|it| it.origin.as_ref()).or(identity.origin.as_ref());
         Header {
-            origin: header.origin.or_else(|| inherited.cloned()),
-            session: header.session,
-            replaces: header.replaces,
+            origin: header.origin.clone().or_else(|| inherited.cloned()),
             moved: identity.moved_from.as_ref().filter(|from| from.room == *copy).and_then(|from| from.session.clone()),
             unseen: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.unseen(offer.state.version())),
             overrides: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.overridden),
             is_recovering: self.awaits_state_of(copy),
+            ..header
         }
     }
 

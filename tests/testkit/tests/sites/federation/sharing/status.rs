@@ -180,3 +180,13 @@ fn command_reports_on_all_sites_and_bad_requests_get_errors() {
     assert_has(&request(&mut fleet, ANN, ""), "bad-request");
     assert_has(&request(&mut fleet, (1, "bob"), &id), "forbidden");
 }
+
+#[test]
+fn message_from_a_withdrawal_is_marked_as_missing_when_the_room_is_shared_again() {
+    let mut fleet = start(|_| {});
+    fleet.retain(HUB, "ops");
+    let id = say(&mut fleet);
+    fleet.declare(HUB, "ops", RoomConfig::default());
+    fleet.wait(30);
+    assert_has(&status(&mut fleet, ANN, &id), "s0 missing");
+}

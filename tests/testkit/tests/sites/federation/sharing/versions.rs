@@ -4,7 +4,7 @@ use warren_model::Affiliation::{Member, Owner};
 
 use super::fleet::{Fleet, HUB, User, assert_has};
 use super::followed::{JOINED, members_only, open};
-use super::invited::{ANN, BOB, COPY, fleet_with_shared_room};
+use super::invited::{ANN, BOB, COPY, fleet_with_room, fleet_with_shared_room};
 
 const OWNER: User = (HUB, "ann");
 
@@ -206,4 +206,35 @@ fn restored_hub_shows_nothing_to_a_user_whom_only_the_ship_still_lists() {
     let received = fleet.read((1, "bob"));
     assert!(!received.contains("not for bob"), "{received}");
     assert_has(&fleet.log(1, "ops"), "not for bob");
+}
+
+#[test]
+fn invitation_that_its_withdrawal_has_overtaken_creates_no_copy() {
+    let mut fleet = fleet_with_room(1);
+    fleet.delay = Some("<offer");
+    fleet.invite(ANN, "plans", "bob@s0.lit");
+    fleet.set_affiliation(ANN, "plans", "bob@s0.lit", "none");
+    fleet.wait(10);
+    fleet.delay = None;
+    fleet.restart(HUB);
+    fleet.offline.insert(1);
+    fleet.release();
+    assert!(fleet.stored(HUB, COPY).is_none() && !fleet.read((HUB, "bob")).contains("Tea?"));
+
+    fleet.offline.clear();
+    fleet.invite(ANN, "plans", "bob@s0.lit");
+    fleet.wait(30);
+    assert_has(&fleet.join((HUB, "bob"), COPY), JOINED);
+}
+
+#[test]
+fn offer_that_its_withdrawal_has_overtaken_neither_creates_a_copy_nor_reserves_the_name() {
+    let mut fleet = Fleet::new(1);
+    fleet.delay = Some("<offer");
+    fleet.declare(HUB, "ops", open());
+    fleet.retain(HUB, "ops");
+    fleet.delay = None;
+    fleet.release();
+    assert!(fleet.stored(1, "ops").is_none());
+    assert_has(&fleet.join((1, "ann"), "ops"), "code='201'");
 }

@@ -58,8 +58,10 @@ impl Joins<'_> {
             return;
         }
         if self.room.info.primary().is_some() {
-            let origin = self.room.info.shares().original_session();
-            let ready = El::ns("ready", ns::WARREN_FMUC).attr_opt("origin", origin);
+            let shares = self.room.info.shares();
+            let ready = El::ns("ready", ns::WARREN_FMUC)
+                .attr_opt("origin", shares.original_session())
+                .attr_opt("destroyed", shares.follows_destruction().then_some("true"));
             return self.room.sender().send_control(ship, wire::control_element().child(ready));
         }
         if self.room.federation.is_up(ship) {

@@ -160,11 +160,12 @@ impl Joins<'_> {
         true
     }
 
-    pub(super) fn handle_ready(&mut self, peer: &BareJid, origin: Option<&str>) {
+    pub(super) fn handle_ready(&mut self, peer: &BareJid, origin: Option<&str>, follows_destruction: bool) {
         let Some([hub, standby]) = self.failover().upstreams.clone() else { return };
-        // A standby that has missed a destruction would return the deleted messages.
-        let needs_same_room =
-            self.room.info.config().members_only || self.room.federation.lineage.destroyed_at.is_some();
+        // The one of the two that has missed a destruction would return the deleted messages.
+        let needs_same_room = self.room.info.config().members_only
+            || follows_destruction
+            || self.room.info.shares().follows_destruction();
         if *peer == hub && self.room.federation.is_peer(&standby) {
             if self.room.federation.standby.failover.ready_until <= self.now.mono
                 && !injected(self.room.hooks.faults().hub_not_rejoined)

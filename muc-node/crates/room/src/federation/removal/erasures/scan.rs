@@ -126,7 +126,7 @@ impl Topology<'_> {
         let is_relay = |room| policy.is_standby_pair(room) || policy.is_uplink_candidate(room);
         let is_other_route = is_home(source)
             || is_relay(source) && (is_relay(ingress) || is_home(ingress))
-            || self.state.lineage.is_former_hub(ingress);
+            || self.state.access.is_former_hub(ingress);
         // The source of a recovered message is not on its author's route.
         if let Some(Payload::Message(message)) = Payload::decode(&row.payload)
             && message.recovered

@@ -61,6 +61,10 @@ impl Arrivals {
         self.get(*self.waiting.get(id)?)
     }
 
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Arrival> {
+        self.by_position.values()
+    }
+
     pub(super) fn oldest(&self) -> Option<(Seq, &Arrival)> {
         self.by_position.first_key_value().map(|(seq, arrival)| (*seq, arrival))
     }
