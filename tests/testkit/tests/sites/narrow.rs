@@ -9,6 +9,7 @@
 mod alerts;
 mod deliberate;
 mod equal;
+mod failover;
 mod fleet;
 mod on_call;
 mod oracle;
