@@ -23,10 +23,8 @@ use super::predecessor::Predecessor;
 use super::presence::{Listings, Summary, TotalsTimer};
 use super::removal::RemoteBans;
 use super::repair::RecoveredIds;
-use super::resumption::{Continuity, Covered, OwnMessages};
-use super::sequence::{
-    EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue, Watermarks,
-};
+use super::resumption::Arrival;
+use super::sequence::{EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue};
 use super::sharing::{Disclosure, SharingState};
 use super::status::Outages;
 use crate::payload::Payload;
@@ -39,9 +37,12 @@ pub(super) type Peering = warren_federation::peering::Peering<PeerParts>;
 pub(super) struct PeerParts {
     pub precedence: SyncPrecedence,
     pub summary: Summary,
-    pub covered: Covered,
-    /// Upstream side: the time up to which the peer has all messages, if its latest join has stated that.
-    pub current_until: Option<UnixMs>,
+    /// The keys of the messages that a comparison has chosen for the catch-up.
+    pub chosen: Option<std::collections::BTreeSet<u64>>,
+    /// What this room had when it chose them.
+    pub holdings: Option<warren_federation::archive::Holdings>,
+    /// The upstream room has lost its data, and gets only what it has never acknowledged.
+    pub is_peer_replaced: bool,
     pub early: EarlyCopies,
     pub relayed: Relayed,
 }
@@ -61,15 +62,13 @@ pub(crate) struct FederationState {
     pub(super) suspended: Option<BTreeMap<BareJid, Peering>>,
     // `sequence`
     pub(super) seen: RecentIds,
-    pub(super) watermarks: Watermarks,
     pub(super) replica: ReplicaQueue,
     pub(super) early: Overtaking,
     pub(super) held: HeldMessages,
     pub(super) receipts: Receipts,
     pub(super) unheard: RecentReports,
     // `resumption`
-    pub(super) continuity: Continuity,
-    pub(super) loaded_own: OwnMessages,
+    pub(super) arrival: Arrival,
     // `repair`
     pub(super) recovered: RecoveredIds,
     // `sharing`
@@ -100,7 +99,7 @@ impl FederationState {
             access: StoredAccess::restore_one(records).unwrap_or_default(),
             lineage: Lineage::restore_one(records).unwrap_or_default(),
             predecessor: Predecessor::restore_one(records),
-            continuity: Continuity::restore_one(records).unwrap_or_default(),
+            arrival: Arrival::restore_one(records).unwrap_or_default(),
             standby: StandbyState::restore(records),
             restrictions: Restrictions::restore(records),
             replica: ReplicaQueue::restore(records),
@@ -130,12 +129,6 @@ impl FederationState {
         self.suspended = Some(std::mem::take(&mut self.peerings));
     }
 
-    /// Completes [`Self::restore`] with the newest messages.
-    pub(crate) fn restore_from_messages(&mut self, records: &[RecordRow], messages: &[Arc<DecodedRow>]) {
-        self.loaded_own = OwnMessages::of(messages);
-        self.watermarks = Watermarks::from_records(records, messages);
-    }
-
     /// Stores the epoch and the periods of access along with a new log entry. Until the log grows, a reload derives the
     /// same state, so a quiet room writes nothing.
     pub(super) fn save_with_log(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
@@ -144,9 +137,8 @@ impl FederationState {
     }
 
     /// Called for each new log entry.
-    pub(crate) fn on_append(&mut self, logged: &DecodedRow, info: &RoomInfo, outbox: &mut Outbox) {
+    pub(crate) fn on_append(&mut self, logged: &DecodedRow, _: &RoomInfo, _: &mut Outbox) {
         self.record_rows(std::slice::from_ref(&logged.row), logged.row.seq);
-        self.watermarks.on_append(logged, info.jid(), outbox);
     }
 
     /// Notes which log entries are owed to the connected peers, so that a later gap has the exact size. `rows` starts
@@ -199,10 +191,9 @@ impl FederationState {
     ) -> impl Iterator<Item = PeeringHealth<'a>> {
         self.peerings().map(move |(peer, peering)| {
             let health = peering.health(room);
-            let pending = self.continuity.awaits_messages_missed_by(peer).then_some(GapStatus::Pending);
             let mut archive = features.repairs.archive_status(self, peer);
             archive.is_running |= features.transfers.is_verifying();
-            PeeringHealth { gap: pending.or(health.gap), archive, ..health }
+            PeeringHealth { archive, ..health }
         })
     }
 
