@@ -23,7 +23,6 @@ pub use group::{Group, Share};
 pub use index::{BLOCK_POSITIONS, Index, Unread};
 pub use known::Known;
 pub use signal::{
-    Archived, Assembly, Detail, Holdings, Keep, MAX_ID_BYTES, MAX_KEYS, Piece, Points, Request, Response, Signal,
-    has_signal_id,
+    Archived, Assembly, Detail, Keep, MAX_ID_BYTES, MAX_KEYS, Piece, Points, Request, Response, Signal, has_signal_id,
 };
 pub use survey::{Filter, Memo, Order, Survey};

@@ -53,7 +53,7 @@ pub use reason::{JoinRefusal, Loss, PeeringReason};
 pub use records::{ReadId, Record, Writer};
 pub use refusal::Refusal;
 pub use restriction::Restriction;
-pub use seen::SeenMessages;
+pub use seen::{Hashes, SeenMessages};
 pub use sharing::{CopyKind, Shares};
 pub use site::{Site, hosting_hub, is_gone, is_hub};
 pub use sketch::{OccupantDiff, OccupantSketch, Sketch};

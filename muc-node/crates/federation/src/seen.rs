@@ -2,11 +2,24 @@
 
 use std::collections::{HashMap, VecDeque};
 
+use data_encoding::BASE64;
 use jid::BareJid;
+use sha2::{Digest, Sha256};
 use warren_model::query::MAX_FOREIGN_IDS;
 use warren_model::{FmucKeyRow, Seq, UnixMs};
 
 use crate::ids::{long_form, may_be_issued_by, short_form};
+
+/// The maximum number of originating rooms in a `<newest/>`.
+pub const MAX_HASHED_ORIGINS: usize = 512;
+
+/// The short form of a `<seen/>`: the hashes of the room and of the id.
+pub type Hashes = [[u8; 4]; 2];
+
+pub fn short_hash(text: &str) -> [u8; 4] {
+    let hash = Sha256::digest(text);
+    [hash[0], hash[1], hash[2], hash[3]]
+}
 
 /// What is known about a message id.
 #[derive(Clone, Debug)]
@@ -28,6 +41,8 @@ pub struct Entry {
 pub struct SeenMessages {
     ids: HashMap<Box<str>, Entry>,
     order: VecDeque<Box<str>>,
+    /// The set has every message after this position, except this room's own from before it was loaded.
+    pub forgotten_through: Seq,
 }
 
 impl SeenMessages {
@@ -39,9 +54,15 @@ impl SeenMessages {
         }
         if self.order.len() > MAX_FOREIGN_IDS
             && let Some(oldest) = self.order.pop_front()
+            && let Some(evicted) = self.ids.remove(&oldest)
         {
-            self.ids.remove(&oldest);
+            self.omit(evicted.seq);
         }
+    }
+
+    /// Records that the set lacks the message at `seq`.
+    pub fn omit(&mut self, seq: Seq) {
+        self.forgotten_through = self.forgotten_through.max(seq);
     }
 
     /// Whether older ids may have been evicted.
@@ -89,9 +110,19 @@ impl SeenMessages {
         self.iter().find(|(_, entry)| entry.origin == *origin).map(|(_, entry)| entry.seq)
     }
 
+    /// The position of the last message that was logged before `time`.
+    pub fn last_before(&self, time: UnixMs) -> Option<Seq> {
+        self.iter().take_while(|(_, entry)| entry.at < time).last().map(|(_, entry)| entry.seq)
+    }
+
     /// When the newest message arrived that `room`, this room, has not issued itself.
     pub fn last_arrival(&self, room: &BareJid) -> Option<UnixMs> {
         self.iter().rfind(|(_, entry)| entry.origin != *room).map(|(_, entry)| entry.at)
+    }
+
+    /// The time until which ids may have been evicted.
+    pub fn evicted_until(&self) -> Option<UnixMs> {
+        if self.is_full() { self.iter().next().map(|(_, entry)| entry.at) } else { None }
     }
 
     /// The origin, the position and the time of each message.
@@ -103,6 +134,12 @@ impl SeenMessages {
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&str, &Entry)> {
         self.order.iter().filter_map(|id| Some((&**id, self.ids.get(id)?)))
     }
+}
+
+/// Malformed text claims nothing.
+pub(crate) fn parse_newest(text: &str) -> Vec<Hashes> {
+    let bytes = BASE64.decode(text.as_bytes()).unwrap_or_default();
+    bytes.as_chunks::<4>().0.as_chunks::<2>().0.iter().take(MAX_HASHED_ORIGINS).copied().collect()
 }
 
 #[cfg(test)]

@@ -52,8 +52,14 @@ pub struct Fmuc {
     /// An acknowledgement: the last sequence id that the sender has accepted from this room.
     pub h: Option<Box<str>>,
     pub proof: Proof,
-    /// What the sender has, if its cursor or the receiver's is not exact.
-    pub holdings: Option<crate::archive::Holdings>,
+    /// For each originating room, the stanza-id of the newest message that the sender has from it.
+    pub seen: BTreeMap<BareJid, Box<str>>,
+    /// In the join of a ship that moves between its hub and the standby: the same for further rooms, as hashes.
+    pub newest: Option<Vec<crate::Hashes>>,
+    /// In a join: the sender has the messages from upstream that are older than this.
+    pub behind: Option<Duration>,
+    /// In a first join: for how long the sender has been trying to join.
+    pub waiting: Option<Duration>,
     /// When the originating room received the message.
     pub t: Option<UnixMs>,
     /// Identifies the current lifetime of the sending room. It changes if that room is destroyed and created again.
@@ -168,6 +174,8 @@ impl Fmuc {
                 ("s", ns::WARREN_FMUC) => {
                     parsed.p = text("p");
                     parsed.h = text("h");
+                    let seconds = |name| child.attr(name)?.parse().ok().map(Duration::from_secs);
+                    (parsed.behind, parsed.waiting) = (seconds("behind"), seconds("waiting"));
                     parsed.proof = Proof::read(&child);
                     parsed.t = child.attr("t").and_then(|t| t.parse().ok());
                     parsed.session = read_session(&child).or(parsed.session);
@@ -198,7 +206,11 @@ impl Fmuc {
                 ("written", ns::WARREN_FMUC) => parsed.written_at = child.attr("t").and_then(|t| t.parse().ok()),
                 ("echo", ns::WARREN_FMUC) => parsed.echo = true,
                 ("relayed", ns::WARREN_FMUC) => parsed.relayed = true,
-                ("has", ns::WARREN_FMUC) => parsed.holdings = crate::archive::Holdings::read(&child),
+                ("seen", ns::WARREN_FMUC) => {
+                    let by = child.attr("by").and_then(|by| BareJid::new(&by).ok());
+                    parsed.seen.extend(by.zip(text("id")));
+                }
+                ("newest", ns::WARREN_FMUC) => parsed.newest = Some(crate::seen::parse_newest(&child.text())),
                 ("path", ns::WARREN_FMUC) => parsed.path = Some(parse_rooms(&child.text(), MAX_PATH_ROOMS)),
                 ("ban", ns::WARREN_FMUC) => {
                     let jid = child.attr("jid").and_then(|jid| BareJid::new(&jid).ok());

@@ -124,6 +124,7 @@ impl Room {
         let mut federation = FederationState::restore(rows.peerings, &rows.records, &rows.fmuc_keys, now);
         federation.record_rows(&rows.history, head);
         let messages: Vec<_> = rows.history.into_iter().filter_map(DecodedRow::decode).collect();
+        federation.restore_from_messages(&rows.records, &messages);
         let mut room = Self {
             log: RoomLog::restore(head, last_at, rows.subject.and_then(DecodedRow::decode), &messages, order, &info),
             affiliations: Affiliations::restore(rows.affiliations),

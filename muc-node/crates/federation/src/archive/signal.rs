@@ -17,7 +17,7 @@ use warren_model::{LogKind, UnixMs};
 use warren_xmpp::{Content, El, Kind, PresenceType, Stanza, StanzaWriter, ns};
 
 use super::audit::{Check, CheckId};
-use super::entry::{Key, Point, Range, State, Sum, hash};
+use super::entry::{Key, Point, Range, State, hash};
 use crate::ids::may_be_issued_by;
 use crate::{Restriction, Version, wire};
 
@@ -70,30 +70,9 @@ pub enum Request {
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         withdrawn: Vec<Range>,
     },
-    /// Like `Compare`, for a sender whose catch-up waits for the response.
-    Choose(Range, Sum),
     Fetch(Points<Detail>),
     /// Asks a hub or its standby since when each site may read the room.
     Admissions,
-}
-
-/// The digest of the messages that a room has from a time on. It wants no earlier ones.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Holdings {
-    pub since: UnixMs,
-    pub digest: u64,
-}
-
-impl Holdings {
-    pub(crate) fn read(element: &warren_xmpp::ChildRef<'_>) -> Option<Self> {
-        let since = element.attr("since").and_then(|time| time.parse().ok()).map_or_default(UnixMs);
-        Some(Self { since, digest: u64::from_str_radix(&element.attr("sum")?, 16).ok()? })
-    }
-
-    pub fn to_element(self) -> El {
-        let since = (self.since.0 > 0).then(|| self.since.0.to_string());
-        El::ns("has", ns::WARREN_FMUC).attr("sum", format!("{:x}", self.digest)).attr_opt("since", since)
-    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -124,8 +124,9 @@ impl<S: Default> Peering<S> {
 
     /// Whether the peer needed deleted entries that are not in the store's record. `missing` are the ranges that `page`
     /// lacks, each given by the positions just before and just after it.
-    pub fn has_untracked_gap(&self, mut missing: impl Iterator<Item = (Seq, Seq)>) -> bool {
-        missing.any(|(after, _)| after < self.gaps.untracked_through)
+    pub fn has_untracked_gap(&self, mut missing: impl Iterator<Item = (Seq, Seq)>, page: &[LogRow]) -> bool {
+        let is_skipped = |seq| page.iter().any(|row| row.seq == seq && self.send.skips(row));
+        missing.any(|(after, before)| after < self.gaps.untracked_through && !is_skipped(before))
     }
 
     /// Whether the peer had already acknowledged this entry when a sync restarted from an earlier position. Only

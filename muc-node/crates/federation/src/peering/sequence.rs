@@ -119,6 +119,8 @@ pub struct SendState {
     /// The last position in this room's log that the peer is known to have. After an outage, entries are resent from
     /// the next position.
     pub(super) resync_after: Seq,
+    /// The peer has the entries that were logged before this time, so the current catch-up omits them.
+    pub(super) skip_before: Option<UnixMs>,
     /// When to check whether the catch-up to a peer without Warren's extensions may send its next page.
     pub(super) next_page_at: Option<Duration>,
     /// A response to the peer's join that the rate limit on large transfers has postponed, and the time at which to
@@ -138,6 +140,16 @@ impl SendState {
             self.unacked.pop_front();
             self.acked_at = now;
         }
+    }
+
+    /// Whether the peer has no position in this room's log, and gets the entries since a certain time.
+    pub fn is_placed_by_time(&self) -> bool {
+        self.skip_before.is_some()
+    }
+
+    /// Whether the catch-up omits this entry, because the peer has received it by another route.
+    pub fn skips(&self, row: &LogRow) -> bool {
+        self.skip_before.is_some_and(|cutoff| row.at < cutoff)
     }
 
     /// The last position in this room's log that the peer is known to have. Missed entries are resent from the next

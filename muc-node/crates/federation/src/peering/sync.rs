@@ -36,6 +36,8 @@ pub struct JoinRequest {
     /// The position in this room's log up to which the peer has all entries. For a new peer, it is the position just
     /// before the recent messages that a joining client would receive.
     pub position: Seq,
+    /// The peer also has the later entries that were logged before this time.
+    pub skip_before: Option<UnixMs>,
     /// The occupants of this room who joined through the peer. The peer lists its occupants after the join, and this
     /// room removes those who are missing from that list.
     pub stale: BTreeSet<Nick>,
@@ -91,6 +93,7 @@ impl<S: Default> Peering<S> {
         self.send.last_id = h;
         // Unless the peer reports a valid position, resend everything that it has not acknowledged.
         self.send.resync_after = position.unwrap_or(self.row.tx_acked);
+        self.send.skip_before = None;
         self.begin_sync(self.row.rx_last.is_some(), stale, now);
     }
 
@@ -141,6 +144,7 @@ impl<S: Default> Peering<S> {
         self.send.unacked.clear();
         self.row.tx_acked = join.position;
         self.send.last_id = join.h;
+        self.send.skip_before = join.skip_before;
         (self.roster.stale, self.roster.live_since) = (join.stale, None);
         self.roster.sketch_sent = (0, BTreeMap::new());
         self.health.recheck_refused_users(now.mono);

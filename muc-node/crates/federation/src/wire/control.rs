@@ -64,8 +64,14 @@ pub struct Resumed {
     pub h: Option<Box<str>>,
     /// The sequence id after which the upstream room continues sending. `None` if it starts over.
     pub p: Option<Box<str>>,
+    /// If it starts over, whether it sends all that the downstream room has missed. `None` if it cannot tell.
+    pub is_complete: Option<bool>,
+    /// The upstream room has synced with the downstream room before, but has none of its messages.
+    pub has_nothing: bool,
     /// An earlier room at the upstream room's address was destroyed on purpose, so a new session is no sign of a loss.
     pub follows_destruction: bool,
+    /// A standby that names no message of a room has received none for this long, or ever if it is `None`.
+    pub remembers: Option<Duration>,
 }
 
 impl Control {
@@ -77,12 +83,19 @@ impl Control {
             ("left", ns::FMUC) => Self::Left,
             ("presence-session", ns::PRESENCE_SESSION) if child.attr("type")? == "truncated" => Self::Truncated,
             ("resync", ns::WARREN_FMUC) => Self::Resync,
-            ("resumed", ns::WARREN_FMUC) => Self::Resumed(Resumed {
-                session: read_session(child),
-                h: text("h"),
-                p: text("p"),
-                follows_destruction: child.attr("destroyed").is_some(),
-            }),
+            ("resumed", ns::WARREN_FMUC) => {
+                let is_complete = child.attr("complete").and_then(|value| value.parse().ok());
+                let has_nothing = child.attr("none").is_some();
+                Self::Resumed(Resumed {
+                    session: read_session(child),
+                    h: text("h"),
+                    p: text("p"),
+                    is_complete,
+                    has_nothing,
+                    follows_destruction: child.attr("destroyed").is_some(),
+                    remembers: child.attr("remembers").and_then(|value| value.parse().ok()).map(Duration::from_secs),
+                })
+            }
             ("missed", ns::WARREN_FMUC) => Self::Missed(Box::new(Missed::parse(child))),
             ("backlog", ns::WARREN_FMUC) => Self::Backlog,
             ("synced", ns::WARREN_FMUC) => {

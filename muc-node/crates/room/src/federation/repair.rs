@@ -22,7 +22,6 @@
 mod accept;
 mod announce;
 mod audit;
-mod choice;
 mod deletions;
 mod holes;
 mod ids;
@@ -115,8 +114,6 @@ struct Read {
 pub(super) struct Repairs {
     index: IndexState,
     pulls: BTreeMap<BareJid, Pull>,
-    choices: BTreeMap<BareJid, choice::Choice>,
-    deferred_joins: BTreeSet<BareJid>,
     /// By source.
     lookups: BTreeMap<BareJid, Lookup>,
     /// The entries that the running step of a pull has found in the log, or removed. No source's count includes them.
@@ -235,19 +232,13 @@ impl Repair<'_> {
             Some(Signal::Noted(version)) => self.handle_noted_change(peer, version),
             Some(Signal::Check(check)) => self.handle_check(peer, check),
             Some(Signal::Checked(id, range, is_complete)) => self.handle_checked(peer, id, range, is_complete),
-            Some(Signal::Response(number, response)) => {
-                if let Some(choice) = self.repairs().choices.get_mut(peer).filter(|choice| choice.awaits(number)) {
-                    choice.response = Some(response);
-                }
-            }
-            None => {}
+            Some(Signal::Response(..)) | None => {}
         }
         true
     }
 
     /// Does all work that is due. Called after each input.
     pub(super) fn continue_repairs(&mut self) {
-        self.continue_choices();
         self.continue_audits();
         self.start_relayed_pulls();
         let repairs = &mut self.room.peer_features.repairs;
@@ -285,13 +276,6 @@ impl Repair<'_> {
             (Purpose::Expiry(from), QueryResult::Log(rows)) => self.on_expiry_read(from, rows),
             _ => {}
         }
-    }
-
-    /// A response to a request from before a restart must not match.
-    fn next_request_number(&mut self) -> u64 {
-        let last = &mut self.room.peer_features.repairs.last_request;
-        *last = (*last + 1).max(self.now.wall.0.saturating_mul(1000));
-        *last
     }
 
     /// Starts a store read, unless one with this purpose is running.

@@ -8,14 +8,20 @@
 //! [`repair`](super::repair) fetches what no sync supplies.
 //!
 //! - `position`: where a sync starts
-//! - `losses`: the losses that a join reveals
+//! - `standby`: where the sync starts, and what it omits, after a move between the hub and its standby
+//! - `guesses`: what a relay may have lost, where no audit finds that
+//! - `continuity`: whether the room lacks messages after a failover or a loss of data
 //! - `gap_notices`: tells the occupants and the other sites about missing messages
 
+mod continuity;
 mod gap_notices;
-mod losses;
+mod guesses;
 mod position;
+mod standby;
 
-pub(super) use losses::Arrival;
+pub(super) use continuity::Continuity;
+pub(super) use gap_notices::has_report;
 pub(super) use position::{Positions, Start};
+pub(super) use standby::{Covered, OwnMessages};
 
 part!(resumption: struct Resumption, struct ResumptionSender);

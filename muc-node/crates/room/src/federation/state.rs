@@ -23,8 +23,10 @@ use super::predecessor::Predecessor;
 use super::presence::{Listings, Summary, TotalsTimer};
 use super::removal::RemoteBans;
 use super::repair::RecoveredIds;
-use super::resumption::Arrival;
-use super::sequence::{EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue};
+use super::resumption::{Continuity, Covered, OwnMessages};
+use super::sequence::{
+    EarlyCopies, HeldMessages, Overtaking, Receipts, RecentIds, RecentReports, ReplicaQueue, Watermarks,
+};
 use super::sharing::{Disclosure, SharingState};
 use super::status::Outages;
 use crate::payload::Payload;
@@ -37,12 +39,9 @@ pub(super) type Peering = warren_federation::peering::Peering<PeerParts>;
 pub(super) struct PeerParts {
     pub precedence: SyncPrecedence,
     pub summary: Summary,
-    /// The keys of the messages that a comparison has chosen for the catch-up.
-    pub chosen: Option<std::collections::BTreeSet<u64>>,
-    /// What this room had when it chose them.
-    pub holdings: Option<warren_federation::archive::Holdings>,
-    /// The upstream room has lost its data, and gets only what it has never acknowledged.
-    pub is_peer_replaced: bool,
+    pub covered: Covered,
+    /// Upstream side: the time up to which the peer has all messages, if its latest join has stated that.
+    pub current_until: Option<UnixMs>,
     pub early: EarlyCopies,
     pub relayed: Relayed,
 }
@@ -62,13 +61,15 @@ pub(crate) struct FederationState {
     pub(super) suspended: Option<BTreeMap<BareJid, Peering>>,
     // `sequence`
     pub(super) seen: RecentIds,
+    pub(super) watermarks: Watermarks,
     pub(super) replica: ReplicaQueue,
     pub(super) early: Overtaking,
     pub(super) held: HeldMessages,
     pub(super) receipts: Receipts,
     pub(super) unheard: RecentReports,
     // `resumption`
-    pub(super) arrival: Arrival,
+    pub(super) continuity: Continuity,
+    pub(super) loaded_own: OwnMessages,
     // `repair`
     pub(super) recovered: RecoveredIds,
     // `sharing`
@@ -99,7 +100,7 @@ impl FederationState {
             access: StoredAccess::restore_one(records).unwrap_or_default(),
             lineage: Lineage::restore_one(records).unwrap_or_default(),
             predecessor: Predecessor::restore_one(records),
-            arrival: Arrival::restore_one(records).unwrap_or_default(),
+            continuity: Continuity::restore_one(records).unwrap_or_default(),
             standby: StandbyState::restore(records),
             restrictions: Restrictions::restore(records),
             replica: ReplicaQueue::restore(records),
@@ -129,6 +130,12 @@ impl FederationState {
         self.suspended = Some(std::mem::take(&mut self.peerings));
     }
 
+    /// Completes [`Self::restore`] with the newest messages.
+    pub(crate) fn restore_from_messages(&mut self, records: &[RecordRow], messages: &[Arc<DecodedRow>]) {
+        self.loaded_own = OwnMessages::of(messages);
+        self.watermarks = Watermarks::from_records(records, messages);
+    }
+
     /// Stores the epoch and the periods of access along with a new log entry. Until the log grows, a reload derives the
     /// same state, so a quiet room writes nothing.
     pub(super) fn save_with_log(&mut self, info: &RoomInfo, log: &RoomLog, outbox: &mut Outbox) {
@@ -137,8 +144,9 @@ impl FederationState {
     }
 
     /// Called for each new log entry.
-    pub(crate) fn on_append(&mut self, logged: &DecodedRow, _: &RoomInfo, _: &mut Outbox) {
+    pub(crate) fn on_append(&mut self, logged: &DecodedRow, info: &RoomInfo, outbox: &mut Outbox) {
         self.record_rows(std::slice::from_ref(&logged.row), logged.row.seq);
+        self.watermarks.on_append(logged, info.jid(), outbox);
     }
 
     /// Notes which log entries are owed to the connected peers, so that a later gap has the exact size. `rows` starts
@@ -191,9 +199,10 @@ impl FederationState {
     ) -> impl Iterator<Item = PeeringHealth<'a>> {
         self.peerings().map(move |(peer, peering)| {
             let health = peering.health(room);
+            let pending = self.continuity.awaits_messages_missed_by(peer).then_some(GapStatus::Pending);
             let mut archive = features.repairs.archive_status(self, peer);
             archive.is_running |= features.transfers.is_verifying();
-            PeeringHealth { archive, ..health }
+            PeeringHealth { gap: pending.or(health.gap), archive, ..health }
         })
     }
 

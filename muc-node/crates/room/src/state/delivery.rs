@@ -43,8 +43,6 @@ pub(crate) struct Catchup {
     pub head_at_start: Seq,
     /// The rows are live output for a peer whose link is too slow for it. No join preceded this catch-up.
     pub is_throttled_output: bool,
-    /// A comparison has yet to choose the start.
-    is_held: bool,
     /// The store read in progress. `None` while the catch-up is paused. A catch-up to a peer room pauses until the peer
     /// acknowledges the rows that were already sent.
     read: Option<ReadId>,
@@ -67,7 +65,6 @@ impl Catchup {
             after,
             head_at_start: head,
             is_throttled_output: false,
-            is_held: false,
             read: None,
             cursor: after,
             cursor_at: None,
@@ -192,32 +189,6 @@ impl Delivery {
         self.catchups.push(Catchup { is_throttled_output: true, last_page_rows: SLOW_LINK_PAGE_ROWS, ..catchup });
     }
 
-    /// Withholds new rows from `peer` until [`Self::release_catchup`].
-    pub(crate) fn hold_catchup(&mut self, peer: &BareJid, head: Seq) {
-        let target = Target::Peer(peer.clone());
-        self.stop_catchup(&target);
-        self.catchups.push(Catchup { is_held: true, ..Catchup::new(target, Seq(0), head) });
-    }
-
-    pub(crate) fn is_held(&self, peer: &BareJid) -> bool {
-        self.peer_catchup(peer).is_some_and(|catchup| catchup.is_held)
-    }
-
-    pub(crate) fn release_catchup(
-        &mut self,
-        peer: &BareJid,
-        after: Seq,
-        info: &RoomInfo,
-        log: &RoomLog,
-        outbox: &mut Outbox,
-    ) {
-        let target = Target::Peer(peer.clone());
-        if let Some(catchup) = self.catchups.iter_mut().find(|catchup| catchup.target == target) {
-            *catchup = Catchup::new(target, after, catchup.head_at_start);
-            catchup.read_page(info, log, outbox);
-        }
-    }
-
     /// The catch-up that waits for this read.
     pub(crate) fn catchup_reading(&self, read: ReadId) -> Option<&Catchup> {
         self.catchups.iter().find(|catchup| catchup.read == Some(read))
@@ -246,10 +217,8 @@ impl Delivery {
         log: &RoomLog,
         outbox: &mut Outbox,
     ) {
-        if let Some(catchup) = self
-            .catchups
-            .iter_mut()
-            .find(|catchup| catchup.read.is_none() && !catchup.is_held && matches(&catchup.target))
+        if let Some(catchup) =
+            self.catchups.iter_mut().find(|catchup| catchup.read.is_none() && matches(&catchup.target))
         {
             catchup.read_page(info, log, outbox);
         }

@@ -95,6 +95,7 @@ impl Federation<'_> {
         self.room.peer_features.transfers.invalidate();
         self.room.joins().review_suspension();
         self.room.sender().sharing().update_disclosure(true);
+        self.room.resumption().review_hole();
         self.room.joins().review_peerings();
     }
 

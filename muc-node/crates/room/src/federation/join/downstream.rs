@@ -16,30 +16,17 @@ use super::{Joins, openfire};
 use crate::feature::leave;
 use crate::federation::render::{self, PresenceOptions};
 use crate::federation::resumption::Positions;
-use crate::federation::{PeerEvent, Peering, SyncStart, Topology, presence};
+use crate::federation::{PeerEvent, Peering, SyncStart, Topology, presence, sequence};
 use crate::io::Effect;
 use crate::payload::{Cause, Leave, Payload};
-use crate::room::Room;
 use crate::state::{Nick, Target};
 
 impl Joins<'_> {
     /// Sends this room's join to the upstream room `peer` (XEP-0289 listing 2). Extension elements state what this room
     /// has already received, so that a Warren peer can resume instead of starting over.
-    pub(in crate::federation) fn send_join_to_peer(&mut self, peer: &BareJid) {
+    pub(super) fn send_join_to_peer(&mut self, peer: &BareJid) {
         if self.probe_instead_of_join(peer) {
             return;
-        }
-        let has_position = self.room.federation.peering(peer).is_some_and(|it| it.row().rx_last.is_some());
-        let has_other_route = self.room.info.primary().is_some()
-            || self.topology().is_moving_to(peer)
-            || self.policy().has_standby_uplink();
-        let is_inexact = self.room.federation.arrival.joined_at.is_some() && (has_other_route || !has_position);
-        let mut holdings = None;
-        if is_inexact && self.policy().may_be_warren(peer) && self.room.federation.conversation.is_none() {
-            holdings = self.room.repair().holdings_for(peer);
-            if holdings.is_none() {
-                return self.room.repair().defer_join(peer);
-            }
         }
         let rejoining = self.room.federation.peering(peer).is_some_and(Peering::is_rejoining);
         self.sender().flush_pending_leaves(peer, rejoining);
@@ -56,16 +43,23 @@ impl Joins<'_> {
         if first.is_none() && !self.policy().always_joins(peer) {
             return;
         }
+        let behind = self.room.resumption().time_behind();
+        let needed_since = self.room.federation.outages.needed_since(peer).filter(|_| behind.is_none());
+        let waiting = needed_since.map(|since| self.now.wall.since(since)).filter(|waiting| waiting.as_secs() > 0);
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
         peering.record_join(first.clone());
         let sync = peering.numbering.number_join(self.now);
+        let has_no_position = peering.row().rx_last.is_none();
         // The join may carry a sketch: a compact summary of which of the peer's occupants this room already knows. Omit
         // the sketch if this room may still accept the response to an earlier join, which would outdate it.
         let is_only_join = !peering.has_ambiguous_joins();
         let state = El::ns("s", ns::WARREN_FMUC)
             .attr("session", self.room.info.instance().to_string())
             .attr_opt("h", peering.row().rx_last.as_deref())
-            .attr("head", self.room.info.keys().encode(self.room.info.epoch(), self.room.log.head()));
+            .attr("head", self.room.info.keys().encode(self.room.info.epoch(), self.room.log.head()))
+            // Rounding up errs towards resending.
+            .attr_opt("behind", behind.map(|behind| (behind.as_secs() + 1).to_string()))
+            .attr_opt("waiting", waiting.map(|waiting| (waiting.as_secs() + 1).to_string()));
         let mut fmuc = first.as_ref().map_or_else(wire::control_element, |(user, _)| wire::user_element(user));
         if self.policy().may_be_warren(peer) {
             let mode = if self.room.info.is_replica() { "replica" } else { "primary" };
@@ -82,7 +76,17 @@ impl Joins<'_> {
             if relayed {
                 fmuc = fmuc.child(El::ns("relayed", ns::WARREN_FMUC));
             }
-            fmuc = fmuc.children(holdings.map(|it| it.to_element()));
+            // Tell the peer which messages this room already has: for each room in which messages originate, list the
+            // newest id seen.
+            //
+            // The list is needed if this room has no `h` (the last id received from this peer). It is also needed if a
+            // standby upstream room is configured, because messages may have arrived through that room, and `h` does
+            // not cover them.
+            if self.topology().is_moving_to(peer) {
+                fmuc = self.room.resumption().add_newest_messages(peer, fmuc);
+            } else if has_no_position || self.policy().has_standby_uplink() {
+                fmuc = sequence::add_seen_ids(&self.room.info, &self.room.federation, fmuc, |_| true);
+            }
             fmuc = fmuc.child(sync).children(self.room.conversation().conversation_offer(peer));
             fmuc = fmuc.children(self.topology().stored_offer_element(peer));
             if self.room.info.standby() == Some(peer) {
@@ -152,16 +156,23 @@ impl Joins<'_> {
         {
             peering.gap_ledger().restart_acknowledgements(&mut self.room.outbox);
         }
-        self.room.resumption().check_response(peer, resumed);
+        self.room.resumption().check_response(peer, Some(resumed));
+        self.room.resumption().offer_archive_to_rebuilt_relay(peer, resumed, fmuc);
         self.room.resumption().check_for_lost_entries(peer, resumed.h.as_deref());
+        // The switch deletes the acknowledgements of less preferred rooms.
+        let seen_limit = Positions::of(self.room, peer).seen_limit();
         self.switch_uplink(peer);
         let mut stale = self.room.occupants.nicks_of_peer(peer);
         stale.retain(|nick| !unchanged.contains(nick));
-        let position = Positions::of(self.room, peer).for_response(resumed);
+        let covered = self.room.resumption().covered_by(peer, fmuc);
+        let position = self
+            .room
+            .resumption()
+            .position_for_standby(peer, resumed, &covered)
+            .or_else(|| Positions::of(self.room, peer).for_response(resumed, &fmuc.seen, seen_limit));
         let now = self.now;
         let Some(peering) = self.room.federation.peering_mut(peer) else { return };
-        (peering.parts.chosen, peering.parts.holdings) = (None, None);
-        peering.parts.is_peer_replaced = peering.is_replaced_by(resumed.session);
+        peering.parts.covered = covered;
         let resume_point = (resumed.session, resumed.p.as_deref());
         peering.on_resumed(resume_point, (resumed.h.clone(), position), stale, now);
         if let Some(position) = position {
@@ -180,6 +191,7 @@ impl Joins<'_> {
     pub(in crate::federation) fn begin_plain_sync(&mut self, peer: &BareJid) {
         self.record_restriction(peer, None);
         self.room.peer_features.status.forget_peer(peer, &mut self.room.outbox);
+        self.room.resumption().check_response(peer, None);
         self.switch_uplink(peer);
         let (stale, now) = (self.room.occupants.nicks_of_peer(peer), self.now);
         if let Some(peering) = self.room.federation.peering_mut(peer) {
@@ -247,15 +259,13 @@ impl Joins<'_> {
             self.sender().flush_pending_leaves(peer, false);
         }
         self.room.sender().presence().send_occupant_list(peer);
-        if let Some(theirs) = fmuc.holdings {
-            let is_replaced = self.room.federation.peering(peer).is_some_and(|it| it.parts.is_peer_replaced);
-            let acked_since = self.room.federation.uplinks().filter_map(|it| it.gaps.acked_since()).min();
-            let floor = acked_since.filter(|_| !is_replaced).map_or(resync_after, |since| since.min(resync_after));
-            self.room.repair().start_choice(peer, theirs, floor, resync_after);
-        } else {
-            let Room { delivery, info, log, outbox, .. } = &mut *self.room;
-            delivery.start_catchup(Target::Peer(peer.clone()), resync_after, info, log, outbox);
-        }
+        self.room.delivery.start_catchup(
+            Target::Peer(peer.clone()),
+            resync_after,
+            &self.room.info,
+            &self.room.log,
+            &mut self.room.outbox,
+        );
         self.room.sender().sequence().start_early_copies(peer);
         self.room.peer_features.transfers.invalidate();
         self.sender().announce_path_to_root();

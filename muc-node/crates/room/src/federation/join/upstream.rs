@@ -1,6 +1,8 @@
 //! The upstream side of a peering, which accepts the joins of other rooms. XEP-0289 (5.1, 5.4) calls it the joined
 //! node.
 
+use std::time::Duration;
+
 use jid::{BareJid, Jid, ResourceRef};
 use warren_federation::peering::{DeferredResponse, JoinRequest, JoinStamp};
 use warren_federation::{
@@ -12,7 +14,7 @@ use warren_xmpp::{El, Stanza, ns};
 
 use super::{JoinSender, Joins, throttle};
 use crate::federation::resumption::{Positions, Start};
-use crate::federation::{PeerEvent, Peering, SyncStart, Topology, presence};
+use crate::federation::{PeerEvent, Peering, SyncStart, Topology, presence, sequence};
 use crate::notice;
 use crate::payload::HistoryLimits;
 use crate::room::Room;
@@ -83,20 +85,23 @@ impl Joins<'_> {
         let user = joining_user.map(|(user, _)| user);
         let evidence = Positions::of(self.room, peer).participation_start(user);
         self.room.sender().record_join(peer, evidence);
-        let mut start = Positions::of(self.room, peer).for_join(fmuc);
-        if !start.continues && fmuc.holdings.is_some() && injected(self.room.hooks.faults().failover_skips_backlog) {
+        let mut start = Positions::of(self.room, peer).for_join(fmuc, user);
+        if !start.continues && fmuc.behind.is_some() && injected(self.room.hooks.faults().failover_skips_backlog) {
             start.position = None;
         }
         let position = start.position;
         let join = self.build_join_request(peer, fmuc, start);
         let (head, now) = (self.room.log.head(), self.now);
         let (flavour, wants_full_archive, h) = (join.flavour, join.wants_full_archive, join.h.clone());
+        let covered = self.room.resumption().covered_by(peer, fmuc);
         let fresh = || Peering::new(peer, Direction::Downlink, flavour, head, now);
         let peering = self.room.federation.peering_or_insert(peer, fresh);
         if let Some(position) = position {
             peering.gap_ledger().rewind(position, &mut self.room.outbox);
         }
-        (peering.parts.chosen, peering.parts.holdings) = (None, None);
+        peering.parts.covered = covered;
+        // The peer has rounded `behind` up to the next second.
+        peering.parts.current_until = fmuc.behind.map(|behind| now.wall.minus(behind).plus(Duration::from_secs(1)));
         let rx_last = peering.accept_join(join, now);
         let stamp = fmuc.sync.zip(fmuc.extensions.time).map(|(number, time)| JoinStamp(number, time));
         if let Some(stamp) = stamp {
@@ -120,13 +125,20 @@ impl Joins<'_> {
         };
         if warren {
             let accepted = self.sender().accepted_extensions(peer, extensions);
+            let has_nothing = rx_last.is_none() && Positions::of(self.room, peer).has_no_message_of_peer(fmuc);
             let resumed = protocol::opening("resumed")
                 .attr("session", self.room.info.instance().to_string())
                 .attr_opt("h", rx_last.as_deref())
                 .attr_opt("p", h)
-                .attr_opt("destroyed", self.room.federation.predecessor.as_ref().map(|_| "true"));
+                .attr_opt(
+                    "remembers",
+                    self.room.resumption().remembered_period().map(|period| period.as_secs().to_string()),
+                )
+                .attr_opt("destroyed", self.room.federation.predecessor.as_ref().map(|_| "true"))
+                .attr_opt("none", has_nothing.then_some("true"))
+                .attr_opt("complete", start.is_complete.map(|is_complete| is_complete.to_string()));
             let resumed = Restriction::state(fmuc.restriction.and(self.policy().restriction_for(peer)), resumed);
-            self.sender().send_resumed(peer, accepted.add_to(resumed), diff.as_ref());
+            self.sender().send_resumed(peer, accepted.add_to(resumed), fmuc, diff.as_ref());
         }
         self.sender().compare_clocks(peer, extensions.time);
         self.room.resumption().check_for_lost_entries(peer, fmuc.h.as_deref());
@@ -158,11 +170,6 @@ impl Joins<'_> {
                 peering.roster.mark_stale(local);
             }
         }
-        if let Some((seq, theirs)) = position.zip(fmuc.holdings).filter(|_| !wants_full_archive && !fmuc.replica) {
-            let floor = if start.continues { seq } else { Positions::of(self.room, peer).floor().min(seq) };
-            self.room.repair().start_choice(peer, theirs, floor, seq);
-            return self.room.sender().sequence().start_early_copies(peer);
-        }
         if let Some(seq) = position {
             self.room.delivery.start_catchup(
                 Target::Peer(peer.clone()),
@@ -193,6 +200,7 @@ impl Joins<'_> {
             number: fmuc.sync,
             h: fmuc.h.clone().filter(|_| start.continues),
             position: start.position.unwrap_or_else(|| log.position_before_history(info, self.now)),
+            skip_before: start.skip_before,
             stale: occupants.nicks_of_peer(peer),
         }
     }
@@ -267,10 +275,16 @@ impl JoinSender<'_> {
     /// If the join reported the newest messages that the peer has (`<seen/>`), the response reports the newest messages
     /// that this room has. If the join included a summary of the occupants that the peer knows, `diff` holds the
     /// outdated entries of that summary.
-    fn send_resumed(&mut self, peer: &BareJid, resumed: El, diff: Option<&OccupantDiff>) {
+    fn send_resumed(&mut self, peer: &BareJid, resumed: El, fmuc: &Fmuc, diff: Option<&OccupantDiff>) {
         let path = self.topology().path_to_root();
         let mut element =
             wire::control_element().child(resumed).child(Announcement::Path(path.clone()).to_element(None));
+        if !fmuc.seen.is_empty() || fmuc.newest.is_some() {
+            // The peer can resend only messages of the rooms that it has named, so a summary omits all other sites.
+            let lists_all = !self.room.federation.summarises_for(peer) && fmuc.newest.is_none();
+            let is_wanted = |origin: &BareJid| lists_all || origin == peer || fmuc.seen.contains_key(origin);
+            element = sequence::add_seen_ids(self.room.info, self.room.federation, element, is_wanted);
+        }
         element = element.children(self.room.presence().take_total(peer).map(|total| total.to_element(None)));
         element = element.children(self.sync_element(peer));
         self.room.send_control(peer, element.children(diff.map(wire::diff_element)));

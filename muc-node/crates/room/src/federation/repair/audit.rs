@@ -376,7 +376,7 @@ impl Repair<'_> {
             let skips_history = self.room.federation.has_uplink_to(peer)
                 && self.room.info.primary().is_none()
                 && !self.policy().is_equal(peer);
-            let joined_at = if skips_history { self.room.federation.arrival.joined_at } else { None };
+            let joined_at = if skips_history { self.room.federation.joined_at() } else { None };
             audit.ledger.since = Some(joined_at.unwrap_or_default());
             audit.ledger.save(peer, &mut self.room.outbox);
         }

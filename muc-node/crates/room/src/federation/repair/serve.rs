@@ -66,10 +66,7 @@ impl Repair<'_> {
         let site: Box<str> = peer.domain().as_str().into();
         self.room.joins().lift_mismatch(peer, restriction);
         // The peer repeats a request that it still needs.
-        let is_choosing = |job: &Job| matches!(job.request, Request::Choose(..));
-        if self.repairs().awaits(&Purpose::Serve(site.clone()))
-            || !matches!(request, Request::Choose(..)) && self.repairs().jobs.get(&site).is_some_and(is_choosing)
-        {
+        if self.repairs().awaits(&Purpose::Serve(site.clone())) {
             return;
         }
         // The reads for a long archive can outlast the peer's patience.
@@ -142,12 +139,6 @@ impl Repair<'_> {
         if self.repairs().awaits(&purpose) {
             return None;
         }
-        if matches!(job.request, Request::Choose(..)) {
-            if !self.room.federation.is_peer(peer) {
-                return Some(Response::Refused("there is no peering".into()));
-            }
-            return if self.prepare_index() { self.within_rate(job, Self::describe_for) } else { None };
-        }
         match self.serving_gate(peer, job.restriction) {
             _ if injected(self.room.hooks.faults().archive_refused) => {
                 return Some(Response::Refused("injected".into()));
@@ -164,7 +155,7 @@ impl Repair<'_> {
             }
             Request::Admissions => Some(Response::Equal),
             _ if !self.prepare_index() => None,
-            Request::Compare { .. } | Request::Choose(..) => self.within_rate(job, Self::compare_for),
+            Request::Compare { .. } => self.within_rate(job, Self::compare_for),
             Request::Fetch(_) => {
                 let current = job.page.take().filter(|page| page.rewrites == self.room.log.rewrites());
                 let mut page = current.or_else(|| self.within_rate(job, |this, job| this.plan_page(job)))?;
@@ -208,19 +199,6 @@ impl Repair<'_> {
         let limiter = self.room.peer_features.repairs.comparisons.entry(site).or_default();
         limiter.charge(job.memo.take_work() + reads, COMPARISON_RATE, self.now.mono);
         answer
-    }
-
-    fn describe_for(&mut self, job: &mut Job) -> Result<Response, Unread> {
-        let Request::Choose(range, theirs) = job.request else { return Ok(Response::Equal) };
-        let readable = self.readable_by(&job.peer);
-        let is_shared = |group: &Group<'_>| group.is_message() & readable.share(group);
-        describe_range(
-            &mut self.archive_index().survey(&mut job.memo, ("shared", 0), &is_shared),
-            range,
-            theirs,
-            false,
-            None,
-        )
     }
 
     fn compare_for(&mut self, job: &mut Job) -> Result<Response, Unread> {

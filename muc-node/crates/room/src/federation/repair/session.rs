@@ -146,7 +146,10 @@ impl Repair<'_> {
                 }
                 return true;
             };
-            session.request = Some((self.next_request_number(), request));
+            // A response to a request from before a restart must not match.
+            let last = &mut self.room.peer_features.repairs.last_request;
+            *last = (*last + 1).max(self.now.wall.0.saturating_mul(1000));
+            session.request = Some((*last, request));
             session.hurry();
         }
         if session.active_at + session.delay <= self.now.mono

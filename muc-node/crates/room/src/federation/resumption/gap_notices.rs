@@ -20,11 +20,13 @@ use crate::federation::Peering;
 use crate::io::Effect;
 use crate::notice::{self, NoticeKind};
 
+pub(in crate::federation) use relay::has_report;
+
 impl Resumption<'_> {
     /// Handles the peer's report that it has to skip deleted messages.
     pub(in crate::federation) fn handle_truncated(&mut self, peer: &BareJid, fmuc: &Fmuc) {
         if self.accept_report(peer, fmuc) {
-            self.handle_missing(peer, fmuc.gap.unwrap_or_default());
+            self.handle_missing(peer, Some(fmuc.gap.unwrap_or_default()));
         }
     }
 

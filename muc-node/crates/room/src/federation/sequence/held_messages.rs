@@ -154,6 +154,7 @@ impl Sequence<'_> {
             return self.sender().reject_forwarded_message(peer, stanza, fmuc);
         }
         self.refuse(peer, stanza, fmuc);
+        self.room.sender().resumption().on_refusal(peer);
         let (Some(author), Some(nick), LogKind::Message) = (&fmuc.from, from.resource(), kind) else { return };
         let bytes = stanza.content.bytes().len() + stanza.head.id.as_deref().map_or(0, str::len);
         let hold = self.room.federation.held.holds.get(peer);

@@ -26,7 +26,12 @@ impl Sequence<'_> {
         let Some(peering) = self.room.federation.peering_mut(peer) else { return false };
         match peering.accept(id, fmuc.p.as_deref()) {
             SequenceCheck::Next => {
+                let has_refused = peering.receive.record_refusals(fmuc.proof.refused);
                 self.room.federation.save(peer, &mut self.room.outbox);
+                if has_refused {
+                    // A standby does not pass on what it refuses, but the preferred upstream room may.
+                    self.room.resumption().handle_missing(peer, None);
+                }
                 self.schedule_ack(peer);
                 true
             }
@@ -131,7 +136,7 @@ impl Sequence<'_> {
             let local_subject = self.room.log.subject().cloned().filter(|_| rejoined);
             self.handle_peer_subject(peer, from, stanza, fmuc, syncing);
             if syncing {
-                self.room.sender().resumption().on_caught_up();
+                self.room.sender().resumption().on_caught_up(peer);
                 self.room.joins().finish_upstream_response(peer);
             }
             if state == Some(PeeringState::Syncing) {

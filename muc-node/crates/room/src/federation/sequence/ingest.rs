@@ -111,6 +111,9 @@ impl Sequence<'_> {
             return self.room.files().on_files_repeated(peer, &fmuc.attachments);
         }
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
+        if self.is_forgotten_duplicate(&received, sent_at) {
+            return self.room.repair().audit_message_at(peer, sent_at);
+        }
         // The digest covers the stamps, because other software also returns the messages of Warren sites.
         let content = if self.may_stamp(peer) { content } else { content.filter(|child| !is_stamp(child)) };
         let file_source = replica::file_source(self.topology(), peer, fmuc, received.stanza_id.as_ref());
@@ -201,6 +204,18 @@ impl Sequence<'_> {
             return sent_at;
         }
         advanced_subject_time(self.room.view(), received.kind, Some(sent_at)).unwrap_or(sent_at)
+    }
+
+    /// Whether the message has probably arrived by another route before the recent ids begin. An audit checks the guess.
+    fn is_forgotten_duplicate(&mut self, received: &Received<'_>, sent_at: UnixMs) -> bool {
+        let Received { peer, stanza_id: Some((origin, _)), kind: LogKind::Message, .. } = received else {
+            return false;
+        };
+        self.room.federation.seen.is_full()
+            && received.delay_stamp().is_some()
+            && received.fmuc.early.is_none()
+            && self.room.federation.watermarks.covers(origin, peer, sent_at)
+            && self.room.repair().is_audited_with(peer)
     }
 
     fn is_old_history(&self, received: &Received<'_>, logged: &DecodedRow) -> bool {

@@ -260,8 +260,6 @@ impl SequenceSender<'_> {
         let user = permit.as_ref().and_then(|it| render::author_jid(self.room.info, self.room.occupants, it.item()));
         let fmuc = wire::user_element(&user.unwrap_or_else(|| Jid::from(self.room.info.jid().clone())));
         let fmuc = fmuc.children(self.room.offers().require_offer(peer));
-        let holdings = self.room.federation.peering(peer).and_then(|peering| peering.parts.holdings);
-        let fmuc = fmuc.children(holdings.map(|it| it.to_element()));
         let fmuc = self.sequence(peer, self.room.log.head(), &id, None, fmuc);
         let current = permit.as_ref().map(|permit| (permit, &permit.item().payload));
         let bytes = if let Some((permit, Payload::Message(message))) = current {

@@ -53,7 +53,7 @@ impl Sequence<'_> {
                 peering.gap_ledger().gap_before_page((cursor, cursor_at), &page, deleted, &mut self.room.outbox);
             let missing = catchup.gaps(&page).map(|(after, before)| (after.max(owed_after), before));
             let missing = missing.filter(|(after, before)| after.next() < *before);
-            let uncounted = (may_lack_deleted && peering.has_untracked_gap(missing)).then(Gap::default);
+            let uncounted = (may_lack_deleted && peering.has_untracked_gap(missing, &page)).then(Gap::default);
             if let Some(gap) = uncounted.or(counted.filter(|_| has_deleted_owed)) {
                 self.room.sender().resumption().report_outbound_gap(peer, gap, cursor);
                 self.room.resumption().post_gap_notices(peer);
@@ -66,7 +66,9 @@ impl Sequence<'_> {
         let has_more = catchup.advance(&page);
         let is_owed =
             |row: &LogRow| row.kind == LogKind::Message && !row.nick.is_empty() && row.ingress.as_ref() != Some(peer);
-        let is_slow = self.room.info.has_slow_link(peer);
+        // For a peer that starts over, one page is no more than the join history.
+        let is_slow = self.room.info.has_slow_link(peer)
+            && !self.room.federation.peering(peer).is_some_and(|peering| peering.send.is_placed_by_time());
         if is_first_page && (has_more || is_slow && page.iter().any(is_owed)) {
             self.sender().announce_backlog(peer);
         }
@@ -93,9 +95,9 @@ impl Sequence<'_> {
     /// Whether the peer may need a deleted message of which the store has no record. The start of a sync does not tell,
     /// because in doubt it lies before entries that the peer has.
     fn may_lack_deleted(&self, peer: &BareJid, deleted_until: UnixMs) -> bool {
-        let is_chosen = self.room.federation.peering(peer).is_some_and(|peering| peering.parts.chosen.is_some());
+        let current_until = self.room.federation.peering(peer).and_then(|peering| peering.parts.current_until);
         // The record for a preferred upstream room has all that will not reach the fallback through that room.
-        deleted_until > UnixMs(0) && !is_chosen && self.acked_by_preferred_uplink(peer).is_none()
+        deleted_until > current_until.unwrap_or_default() && self.acked_by_preferred_uplink(peer).is_none()
     }
 
     /// If `peer` is a fallback for other upstream rooms: the last position that one of those has acknowledged.
@@ -141,16 +143,10 @@ impl Sequence<'_> {
         }
         let after_list = logged.row.seq > catchup.head_at_start;
         let include_own = !after_list && self.room.federation.peering(peer).is_some_and(Peering::wants_full_archive);
-        let chosen = self.room.federation.peering(peer).and_then(|it| it.parts.chosen.as_ref()).filter(|_| !after_list);
-        let is_skipped = match (&logged.payload, chosen) {
-            (Payload::Message(message), Some(chosen))
-                if logged.row.kind == LogKind::Message && !logged.row.nick.is_empty() =>
-            {
-                let origin = message.origin.as_ref().unwrap_or(self.room.info.jid());
-                !chosen.contains(&warren_federation::archive::key_of(&self.room.info.id_of(&logged.row), origin))
-            }
-            _ => false,
-        };
+        let is_skipped = !after_list
+            && self.room.federation.peering(peer).is_some_and(|it| {
+                it.send.skips(&logged.row) || it.parts.covered.contains(logged, self.room.info.jid())
+            });
         if is_skipped || self.room.federation.peer_already_has(peer, logged) && !include_own {
             return;
         }
@@ -183,9 +179,7 @@ impl SequenceSender<'_> {
     fn announce_backlog(&mut self, peer: &BareJid) {
         let Some(peering) = self.room.federation.peering(peer) else { return };
         if peering.direction() == Direction::Downlink && peering.extensions.duplex && !peering.wants_full_archive() {
-            let fmuc = wire::control_element().child(El::ns("backlog", ns::WARREN_FMUC));
-            let fmuc = fmuc.children(peering.parts.holdings.map(|it| it.to_element()));
-            self.room.send_control(peer, fmuc);
+            self.room.send_control(peer, wire::control_element().child(El::ns("backlog", ns::WARREN_FMUC)));
         }
     }
 

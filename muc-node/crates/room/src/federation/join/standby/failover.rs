@@ -255,6 +255,7 @@ impl Joins<'_> {
         if self.room.info.shares().source() == Some(peer) && std::mem::take(&mut self.failover().is_marked) {
             Mark::delete(self.room.info.jid(), &mut self.room.outbox);
             self.room.sharing().forget_restriction();
+            self.room.resumption().offer_archive_after_failover();
         }
     }
 }

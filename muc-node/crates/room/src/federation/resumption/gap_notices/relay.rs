@@ -46,7 +46,7 @@ impl Resumption<'_> {
         }
         if missed.unreached.is_empty() {
             let cause = if missed.gap.cause.is_certain() { GapCause::Relayed } else { GapCause::Inherited };
-            return self.handle_missing(peer, Gap { cause, ..missed.gap });
+            return self.handle_missing(peer, Some(Gap { cause, ..missed.gap }));
         }
         let is_upstream = self.room.federation.has_uplink_to(peer);
         let is_credible = |room: &&BareJid| {
