@@ -446,3 +446,9 @@ fn rebuilt_site_lacks_only_what_its_retention_would_not_keep() {
     let first = [Say(1, 0), Retain(0, 3), Retain(1, 10), Say(1, 1), Say(1, 2), Say(2, 3), Wait(400_000)];
     check(Equal(3), &[&first[..], &[Say(0, 7), Say(0, 8), Say(2, 9), Say(0, 11), Trim, Rebuild(1)]].concat());
 }
+
+#[test]
+fn repeated_gap_report_is_acknowledged() {
+    let first = [Say(1, 0), Retain(3, 3), Say(3, 1), Say(2, 2), Say(1, 3), Wait(400_000), Restore(0), Trim];
+    check(Standby, &[&first[..], &[Wait(48_261), Isolate(3), Say(0, 6)]].concat());
+}

@@ -35,7 +35,11 @@ impl Sequence<'_> {
                 self.schedule_ack(peer);
                 true
             }
-            SequenceCheck::Duplicate => false,
+            SequenceCheck::Duplicate => {
+                // The peer waits for an acknowledgement of this stanza too.
+                self.schedule_ack(peer);
+                false
+            }
             SequenceCheck::Gap => {
                 self.room.joins().drive_peering(peer, Event::Lost(Loss::Gap));
                 false
