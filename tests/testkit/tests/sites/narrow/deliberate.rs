@@ -129,11 +129,6 @@ impl Deliberate {
         self.trimmed.contains(&number)
     }
 
-    /// Whether the message is older than the site's present room, for which it is only history.
-    pub fn precedes_room(&self, site: usize, number: usize) -> bool {
-        self.destroyed.contains(&(site, number))
-    }
-
     pub fn is_withheld(&self, site: usize, number: usize) -> bool {
         self.withheld.contains(&(site, number))
     }

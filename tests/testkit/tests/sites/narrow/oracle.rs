@@ -271,7 +271,6 @@ fn check_shown(fleet: &mut Fleet, site: usize, kept: &Kept) -> Result<(), Failur
     for number in stored.iter().filter(|it| **it < FIRST_GREETING && !kept.removals.contains(it)) {
         match shown.iter().filter(|other| *other == number).count() {
             0 if fleet.deliberate.is_doubtful(*number) || fleet.written[number].is_removed => {}
-            0 if fleet.deliberate.precedes_room(site, *number) => {}
             0 => return fail("message not shown", format!("m{number} on site {site}")),
             2.. if !fleet.restarts.contains(&site) => {
                 return fail("message shown twice", format!("m{number} on site {site}"));

@@ -448,6 +448,12 @@ fn rebuilt_site_lacks_only_what_its_retention_would_not_keep() {
 }
 
 #[test]
+fn new_room_shows_what_was_written_before_its_first_sync() {
+    check(Equal(3), &[EditList(0), Undeclare(1), DestroyOn(2), Say(0, 25), Say(0, 26), Say(0, 27)]);
+    check(Equal(3), &[Isolate(1), DestroyOn(1), DestroyOn(0), Say(2, 13), Undeclare(1)]);
+}
+
+#[test]
 fn repeated_gap_report_is_acknowledged() {
     let first = [Say(1, 0), Retain(3, 3), Say(3, 1), Say(2, 2), Say(1, 3), Wait(400_000), Restore(0), Trim];
     check(Standby, &[&first[..], &[Wait(48_261), Isolate(3), Say(0, 6)]].concat());

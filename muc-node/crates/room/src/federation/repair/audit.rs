@@ -231,7 +231,9 @@ impl Repair<'_> {
             return;
         }
         let now = self.now;
-        let intact_since = self.audits().intact_since(peer);
+        // A room that follows a destruction has lost nothing, although it has no ledger.
+        let is_successor = self.room.federation.predecessor.is_some() && !self.room.info.shares().is_copy();
+        let intact_since = self.audits().intact_since(peer).or(is_successor.then_some(UnixMs(0)));
         self.with_audit(peer, |this, audit| {
             audit.ledger.intact_since = intact_since;
             audit.follows_sync = true;
@@ -505,10 +507,13 @@ impl Repair<'_> {
             return;
         }
         // The peer's earlier checks may have been for a destroyed room.
-        if audit.ledger.has_forgotten(&check) && self.room.federation.predecessor.is_none() {
+        let is_successor = self.room.federation.predecessor.is_some();
+        if audit.ledger.has_forgotten(&check) && !is_successor {
             self.room.federation.access.on_loss(&self.room.info, &mut self.room.outbox);
         }
+        let still_intact = audit.ledger.intact_since.filter(|_| is_successor && audit.ledger.received_id() == 0);
         audit.ledger.receive(&check, scan.end_of_match(), self.now.wall);
+        audit.ledger.intact_since = still_intact.or(audit.ledger.intact_since);
         audit.ledger.must_compare |= check.removals;
         audit.ledger.save(peer, &mut self.room.outbox);
         self.compare_all_if_due(peer, audit);
