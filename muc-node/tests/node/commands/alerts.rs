@@ -202,7 +202,10 @@ async fn status_names_a_webhook_whose_post_was_refused() -> Result<()> {
 async fn retention_keeps_the_message_of_an_alert_until_its_end() -> Result<()> {
     let mut site = start_with_rooms(&["ops"], "archive: {maxMessages: 2}").await;
     drop(site.say("before").await);
+    // An alert also holds the entry that precedes its own.
+    let author = site.say("last").await;
     notify(&site, "ops", &[alert("DiskFull", "critical", "firing")]).await?;
+    drop(author);
     for text in ["one", "two", "three"] {
         drop(site.say(text).await);
     }
