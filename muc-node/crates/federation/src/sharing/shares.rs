@@ -94,7 +94,7 @@ impl Source {
             || self.original() == header.origin.as_ref().or(header.session.as_ref())
     }
 
-    /// Whether `header` says that the room which the copy follows was destroyed.
+    /// Whether `header` names the session of this copy's source room as destroyed.
     pub fn is_destroyed_before(&self, header: &Header) -> bool {
         self.session.as_ref().is_some_and(|session| header.replaces.contains(session)) && !self.is_same_room(header)
     }
