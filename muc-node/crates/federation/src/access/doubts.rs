@@ -67,6 +67,14 @@ impl Access {
         true
     }
 
+    /// Called when a site reports a withdrawal. A slow clock can date a later message into it, and so before the start
+    /// that the standby has confirmed. The earlier entries therefore remain in doubt.
+    pub fn record_reported_withdrawal(&mut self, site: &str) {
+        if self.period(site).is_some_and(|period| period.is_confirmed) && !self.doubts.contains_key(site) {
+            self.set_doubt(site, Doubt::Harmless);
+        }
+    }
+
     /// Whether [`Self::confirm`] could change anything for this site.
     pub fn awaits_confirmation(&self, site: &str) -> bool {
         self.is_doubted(site) && self.period(site).is_some_and(|period| !period.is_confirmed)

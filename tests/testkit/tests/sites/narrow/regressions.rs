@@ -458,3 +458,31 @@ fn repeated_gap_report_is_acknowledged() {
     let first = [Say(1, 0), Retain(3, 3), Say(3, 1), Say(2, 2), Say(1, 3), Wait(400_000), Restore(0), Trim];
     check(Standby, &[&first[..], &[Wait(48_261), Isolate(3), Say(0, 6)]].concat());
 }
+
+#[test]
+fn slow_clock_hides_no_recovered_message_in_a_withdrawal() {
+    let mut failures = Vec::new();
+    for shape in [Star, Standby] {
+        for (author, loss) in [(0, Restore(0)), (0, Rebuild(0)), (1, Restore(0)), (1, Rebuild(0))] {
+            let [write, pause] = [Say(author, 1), Wait(30_000)];
+            for order in [[write, pause, RestartBehind(0), pause], [RestartBehind(author), pause, write, pause]] {
+                let steps = [&[Withdraw, Isolate(shape.sites() - 1)], &order[..], &[loss, Recover(0)]].concat();
+                let plan = Plan { shape, steps };
+                failures.extend(super::run(&plan, false).err().map(|failure| (plan, failure)));
+            }
+        }
+    }
+    assert!(failures.is_empty(), "{failures:?}");
+}
+
+#[test]
+fn recovery_keeps_the_times_that_a_slow_clock_has_not_reached() {
+    let mut fleet = Fleet::new(Star);
+    let time_on_hub = |fleet: &mut Fleet| fleet.messages(0).into_iter().find(|(_, it)| it.id.as_deref() == Some("m1"));
+    [Say(0, 1), Wait(5000)].into_iter().for_each(|step| fleet.perform(step));
+    let (written, _) = time_on_hub(&mut fleet).unwrap();
+    [RestartBehind(0), Restore(0)].into_iter().for_each(|step| fleet.perform(step));
+    fleet.recover(0, true);
+    fleet.wait(120);
+    assert_eq!(time_on_hub(&mut fleet).unwrap().0, written);
+}

@@ -196,7 +196,10 @@ impl Repair<'_> {
             verdict => verdict?,
         }
         self.localise_nick(source, bounds.is_trusted, entry);
-        entry.time = origin_time(self.now, Some(entry.time), None);
+        // Only its time places the entry in a site's periods, and the clock of a rebuilt site may be behind.
+        if !(pull.is_called() && bounds.is_trusted) {
+            entry.time = origin_time(self.now, Some(entry.time), None);
+        }
         if entry.state != State::Intact {
             return Ok(Content::empty());
         }

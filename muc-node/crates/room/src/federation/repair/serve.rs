@@ -206,6 +206,9 @@ impl Repair<'_> {
         let Request::Compare { range, digest, count, audit, keep, ref withdrawn, .. } = *request else {
             return Ok(Response::Equal);
         };
+        if !withdrawn.is_empty() {
+            self.room.federation.access.record_reported_withdrawal(peer.domain().as_str());
+        }
         let index = self.archive_index();
         let start = self.room.federation.lineage.audit_start.after;
         let first_kept = |memo: &mut Memo, name, readable: &Readable<'_, '_>| match keep {
@@ -227,7 +230,7 @@ impl Repair<'_> {
         let is_asked = |group: &Group<'_>, kept_from: Option<Point>| {
             let is_audited = Share::from(!audit) | group.is_message() & group.is_after(start);
             let is_kept = !group.is_message() | group.is_in(Range(kept_from.unwrap_or_default(), Range::ALL.1));
-            is_audited & is_kept & !is_withdrawn(group)
+            is_audited & is_kept
         };
 
         // The peer may already have what the room withholds. Equal sums show that, and reveal nothing else.
@@ -235,9 +238,7 @@ impl Repair<'_> {
         if let Some(released) = &released {
             let kept_from = first_kept(memo, "released", released)?;
             let is_due = |group: &Group<'_>| is_asked(group, kept_from) & released.share(group);
-            let is_doubted = |group: &Group<'_>| {
-                group.is_message() & !is_withdrawn(group) & released.share(group) & !readable.share(group)
-            };
+            let is_doubted = |group: &Group<'_>| group.is_message() & released.share(group) & !readable.share(group);
             let is_withheld = |group: &Group<'_>| is_asked(group, kept_from) & is_doubted(group);
             let withheld = index.survey(memo, ("withheld", 0), &is_withheld).sum(range)?.count();
             is_equal = index.survey(memo, ("due", 0), &is_due).sum(range)?.digest() == digest;
@@ -251,17 +252,18 @@ impl Repair<'_> {
             Response::Equal
         } else {
             let kept_from = first_kept(memo, "messages", &readable)?;
-            let is_wanted =
-                |group: &Group<'_>| is_asked(group, kept_from) & is_served(&readable, released.as_ref(), group);
+            let is_wanted = |group: &Group<'_>| {
+                is_asked(group, kept_from) & !is_withdrawn(group) & is_served(&readable, released.as_ref(), group)
+            };
             let is_upstream = self.policy().is_uplink_candidate(peer);
             let mut wanted = index.survey(memo, ("wanted", 0), &is_wanted);
             describe_range(&mut wanted, range, Sum(digest, count), is_upstream, kept_from)?
         };
+        let access = &mut self.room.federation.access;
         if let Some(lacks_withheld) = lacks_withheld {
-            let access = &mut self.room.federation.access;
             access.record_comparison(peer.domain().as_str(), lacks_withheld, self.now.wall);
-            access.save_changes(&self.room.info, &mut self.room.outbox);
         }
+        access.save_changes(&self.room.info, &mut self.room.outbox);
         Ok(response)
     }
 

@@ -1,5 +1,5 @@
-//! A copy tells its source when it was withdrawn, and the source leaves those ranges out. That grants nothing. It
-//! protects against a period that a restored standby has confirmed, or that an administrator has released.
+//! A copy tells its source when it was withdrawn, and the source leaves those ranges out. That grants nothing, and ends
+//! no doubt. It protects against a period that a restored standby has confirmed, or that an administrator has released.
 
 use warren_federation::archive::{Group, Memo, Order, Point, Range, Unread, site_hash};
 use warren_model::Seq;
