@@ -214,10 +214,6 @@ impl Refusals {
         self.range = Some(Range::of_times(time, time).union(self.range));
     }
 
-    pub fn keys(&self) -> impl Iterator<Item = Key> {
-        self.keys.iter().copied()
-    }
-
     pub fn has_key(&self, key: Key) -> bool {
         self.keys.contains(&key)
     }

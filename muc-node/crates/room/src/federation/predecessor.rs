@@ -23,7 +23,7 @@ const MAX_KEYS: usize = 4 * MAX_FOREIGN_IDS;
 pub(super) struct Predecessor {
     /// The sessions by which copies know the destroyed rooms, newest first.
     pub sessions: Vec<String>,
-    /// The sorted keys of their latest messages, including those that they have refused.
+    /// The sorted keys of their latest messages.
     keys: Vec<Key>,
     /// `keys` may lack a message from before this time, so a comparison takes none of those.
     #[serde(rename = "destroyed_at")]
@@ -72,7 +72,6 @@ pub(crate) fn remains_of(room: &Room) -> Vec<u8> {
         .map(|id| key_of(&id, info.jid()))
         .chain(foreign.map(|(id, origin)| key_of(id, origin)))
         .chain(state.recovered.keys())
-        .chain(room.peer_features.repairs.refused_keys())
         .take(MAX_KEYS)
         .collect();
     let keeps_earlier = keys.len() + earlier.keys.len() <= MAX_KEYS;

@@ -486,3 +486,8 @@ fn recovery_keeps_the_times_that_a_slow_clock_has_not_reached() {
     fleet.wait(120);
     assert_eq!(time_on_hub(&mut fleet).unwrap().0, written);
 }
+
+#[test]
+fn new_room_takes_what_the_destroyed_one_had_refused_for_its_route() {
+    check(Candidates, &[Say(2, 5), Isolate(0), Wait(39_276), Say(1, 6), Heal(2), Wait(42_349), Destroy]);
+}

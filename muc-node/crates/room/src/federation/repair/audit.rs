@@ -152,10 +152,6 @@ impl Repairs {
         self.audits.ledger(peer).map_or(0, Ledger::received_id)
     }
 
-    pub(in crate::federation) fn refused_keys(&self) -> impl Iterator<Item = Key> {
-        self.audits.peers.values().flat_map(|audit| audit.ledger.refusals.keys())
-    }
-
     /// The time of the oldest message that an audit may fetch from `source`.
     pub(super) fn audited_since(&self, state: &FederationState, source: &BareJid) -> UnixMs {
         let joined = self.audits.ledger(source).and_then(|ledger| ledger.since);
