@@ -502,14 +502,16 @@ impl Repair<'_> {
             audit.incoming = Incoming::Scanning(check, scan);
             return;
         }
-        // The peer's earlier checks may have been for a destroyed room.
-        let is_successor = self.room.federation.predecessor.is_some();
-        if audit.ledger.has_forgotten(&check) && !is_successor {
+        let follows_destruction = self.room.federation.predecessor.is_some() && audit.ledger.received_id() == 0;
+        let has_forgotten = audit.ledger.has_forgotten(&check);
+        let intact_since = audit.ledger.intact_since;
+        audit.ledger.receive(&check, scan.end_of_match(), self.now.wall);
+        if follows_destruction {
+            // The peer's earlier checks were for the destroyed room, so this one has lost nothing.
+            audit.ledger.intact_since = intact_since;
+        } else if has_forgotten {
             self.room.federation.access.on_loss(&self.room.info, &mut self.room.outbox);
         }
-        let still_intact = audit.ledger.intact_since.filter(|_| is_successor && audit.ledger.received_id() == 0);
-        audit.ledger.receive(&check, scan.end_of_match(), self.now.wall);
-        audit.ledger.intact_since = still_intact.or(audit.ledger.intact_since);
         audit.ledger.must_compare |= check.removals;
         audit.ledger.save(peer, &mut self.room.outbox);
         self.compare_all_if_due(peer, audit);
