@@ -116,7 +116,7 @@ pub(super) struct Repairs {
     pulls: BTreeMap<BareJid, Pull>,
     /// By source.
     lookups: BTreeMap<BareJid, Lookup>,
-    /// The entries that the running step of a pull has found in the log, or removed. No source's count includes them.
+    /// The entries that the running step of a pull has found in the log, removed or expired. No source's count includes them.
     settled_keys: BTreeSet<Key>,
     /// The latest request of each site.
     jobs: BTreeMap<Box<str>, Job>,

@@ -491,3 +491,10 @@ fn recovery_keeps_the_times_that_a_slow_clock_has_not_reached() {
 fn new_room_takes_what_the_destroyed_one_had_refused_for_its_route() {
     check(Candidates, &[Say(2, 5), Isolate(0), Wait(39_276), Say(1, 6), Heal(2), Wait(42_349), Destroy]);
 }
+
+#[test]
+fn message_is_no_longer_missing_once_retention_would_delete_it() {
+    let loss = [Isolate(2), Retain(1, 10), Say(0, 0), Wait(50_361), Mute(0, 1), Say(3, 2), Remove(0, 0), Restore(0)];
+    let outage = [Cut(0, 3), Say(2, 10), Wait(697), Say(3, 11), Wait(400_000), Isolate(3), Say(3, 14), Wait(72_838)];
+    check(Candidates, &[&loss[..], &outage, &[Say(0, 15)]].concat());
+}

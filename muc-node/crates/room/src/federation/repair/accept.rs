@@ -155,6 +155,8 @@ impl Repair<'_> {
                 pull.fail("some of its messages are malformed, or too large for this site");
             }
             Refusal::Malformed => self.count_missing(source, pull, session, key),
+            // Another source may have been unable to supply the entry, and no recovery could fetch it now.
+            Refusal::Expired if !self.is_limited_source(source) => drop(self.repairs().settled_keys.insert(key)),
             _ => {}
         }
     }
