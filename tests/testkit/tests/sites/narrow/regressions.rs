@@ -498,3 +498,12 @@ fn message_is_no_longer_missing_once_retention_would_delete_it() {
     let outage = [Cut(0, 3), Say(2, 10), Wait(697), Say(3, 11), Wait(400_000), Isolate(3), Say(3, 14), Wait(72_838)];
     check(Candidates, &[&loss[..], &outage, &[Say(0, 15)]].concat());
 }
+
+#[test]
+fn audit_that_its_peering_has_left_unfinished_holds_up_no_later_comparison() {
+    let losses = [Post(2, 0), Retain(0, 5), Say(1, 1), Restore(0), Say(0, 2), Restore(1), Wait(47_271), Say(2, 3)];
+    let outage = [Say(1, 4), Say(1, 5), Wait(993), Isolate(2), Say(0, 6), Trim, Restart(0), Wait(400_000), Wait(691)];
+    let chat = [Say(2, 7), Heal(0), Wait(512), Say(1, 8), Say(2, 9), Remove(1, 8), EditList(0), Wait(50_579)];
+    let end = [Isolate(1), Say(0, 18), Wait(16_505), Wait(979), Wait(317), Trim, Say(2, 19), Say(1, 20), Mute(2, 1)];
+    check(Equal(3), &[&losses[..], &outage, &chat, &end].concat());
+}

@@ -267,6 +267,10 @@ impl Repair<'_> {
 
     /// Returns the session if it has ended.
     fn advance_pull(&mut self, source: &BareJid, pull: &mut Pull) -> Option<Session> {
+        // An audit waits for its peering, which may never return. It must not hold up another pull.
+        if pull.wanted.is_some() && !self.is_audited_with(source) {
+            pull.session.take_if(|session| session.is_audit);
+        }
         let is_audit = pull.session.as_ref().map_or(pull.wanted.is_none(), |session| session.is_audit);
         let range = if is_audit { pull.audited } else { pull.wanted }?;
         if !pull.is_called() && !self.may_pull_uncalled(source)
