@@ -111,6 +111,7 @@ async fn ship_that_recovers_before_its_lost_hub_gets_its_own_messages_and_the_ot
     let status = hub.wait_for_finding("status", "HistoryWithheld").await;
     assert!(status.contains("recover --release") && status.matches("HistoryWithheld").count() == 1, "{status}");
     assert!(!marked(ship, "ops").await.contains(&hub.name().to_owned()));
+    hub.wait_for_finding("peer check ship.lit", "archives: the peer may lack messages: ops@").await;
     hub.ok("recover --wait --release ship.lit").await;
     eventually("equal archives", async || marked(ship, "ops").await == marked(tug, "ops").await).await;
     hub.wait_until("status", |status| !status.contains("HistoryWithheld")).await;

@@ -34,7 +34,7 @@ pub(super) async fn check(
         if after.running == 0 || start.elapsed() >= response_timeout(peer) {
             let mut verdict = verdict(peer, after, after.repaired.saturating_sub(total(peerings).repaired));
             if verdict.0 == Passed {
-                verdict = incomplete_recovery(context, peer).await.unwrap_or(verdict);
+                verdict = uncompared(context, peer).await.unwrap_or(verdict);
             }
             return Ok((verdict, (after.audited > 0).then(|| scope(after, current.len()))));
         }
@@ -42,11 +42,16 @@ pub(super) async fn check(
     }
 }
 
-/// The audit does not compare what this site may not take from the peer, such as its own users' messages.
-async fn incomplete_recovery(context: &Arc<Context>, peer: &PeerConfig) -> Option<Verdict> {
-    let mut problems = context.site_status().await.problems.into_iter();
-    let problem = problems.find(|it| it.reason == "RecoveryIncomplete" && it.subject == *peer.domain)?;
-    Some((Failed, format!("the recovery is incomplete: {}. {}", problem.message, problem.remedy.trim_end_matches('.'))))
+/// The audit compares neither what this site may not take from the peer, such as its own users' messages, nor what it
+/// withholds from the peer.
+async fn uncompared(context: &Arc<Context>, peer: &PeerConfig) -> Option<Verdict> {
+    let problems = context.site_status().await.problems;
+    let verdict = |reason: &str, result, summary: &str| {
+        let problem = problems.iter().find(|it| it.reason == reason && it.subject == *peer.domain)?;
+        Some((result, format!("{summary}: {}. {}", problem.message, problem.remedy.trim_end_matches('.'))))
+    };
+    verdict("RecoveryIncomplete", Failed, "the recovery is incomplete")
+        .or_else(|| verdict("HistoryWithheld", Untested, "the peer may lack messages"))
 }
 
 fn total(peerings: &[Peering]) -> Archives {
