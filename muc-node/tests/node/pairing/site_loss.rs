@@ -94,12 +94,15 @@ async fn hub_and_ship_are_rebuilt_from_identities_that_predate_their_pairing() {
     hub.ok("recover --wait --trust ship.example").await;
     talk(&fleet.sites, "after").await;
 
-    let ship = &mut fleet.sites[SHIP];
+    let [hub, ship] = &mut fleet.sites;
     ship.expect_once("ops", &["before from hq", "before from ship", "meanwhile", "after from hq"]).await;
     declare_identity(ship);
     ship.lose_store().await;
     ship.wait_until_shared().await;
     ship.ok("recover --wait").await;
+    hub.wait_for_finding("status", "HistoryWithheld").await;
+    hub.ok("recover --wait --release ship.example").await;
+    ship.expect_once("ops", &["before from hq"]).await;
     talk(&fleet.sites, "new ship").await;
 }
 
