@@ -479,9 +479,11 @@ fn slow_clock_hides_no_recovered_message_in_a_withdrawal() {
 fn recovery_keeps_the_times_that_a_slow_clock_has_not_reached() {
     let mut fleet = Fleet::new(Star);
     let time_on_hub = |fleet: &mut Fleet| fleet.messages(0).into_iter().find(|(_, it)| it.id.as_deref() == Some("m1"));
-    [Say(0, 1), Wait(5000)].into_iter().for_each(|step| fleet.perform(step));
+    fleet.perform(Say(0, 1));
+    fleet.wait(5);
     let (written, _) = time_on_hub(&mut fleet).unwrap();
-    [RestartBehind(0), Restore(0)].into_iter().for_each(|step| fleet.perform(step));
+    fleet.perform(RestartBehind(0));
+    fleet.perform(Restore(0));
     fleet.recover(0, true);
     fleet.wait(120);
     assert_eq!(time_on_hub(&mut fleet).unwrap().0, written);
