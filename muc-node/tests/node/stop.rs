@@ -66,6 +66,26 @@ mod system {
     use super::*;
 
     #[tokio::test]
+    async fn server_that_stops_reading_does_not_outlast_the_grace_period_of_a_pod() {
+        let acceptor = Acceptor::bind(SECRET).await.unwrap();
+        let site = ComponentSite::for_acceptor(&acceptor);
+        let mut node = site.serve();
+        let (mut socket, _) = acceptor.accept_socket(TIMEOUT).await.unwrap();
+        node.wait_for_log("the link is up").await;
+        let status = "x".repeat(400);
+        for n in 0..200 {
+            let content = format!("<x xmlns='http://jabber.org/protocol/muc'/><status>{status}</status>");
+            let join = format!("<presence from='{n}{ALICE}' to='{ROOM}/{n}'>{content}</presence>");
+            tokio::io::AsyncWriteExt::write_all(&mut socket, join.as_bytes()).await.unwrap();
+        }
+        sleep(Duration::from_secs(1)).await;
+        let start = Instant::now();
+        node.signal("TERM");
+        assert_eq!(node.wait_for_exit().await.code(), Some(0), "{}", node.log());
+        assert!((10..25).contains(&start.elapsed().as_secs()), "{:?}", start.elapsed());
+    }
+
+    #[tokio::test]
     async fn sigterm_without_a_server_exits_promptly() {
         let acceptor = Acceptor::bind(SECRET).await.unwrap();
         let site = ComponentSite::for_acceptor(&acceptor);

@@ -85,7 +85,9 @@ pub async fn shut_down(driver: &mut Driver) -> Result<(), Fatal> {
     let mut store = StoreProgress::default();
     driver.disconnect_clients().await?;
     driver.set_reading_paused(true);
-    let is_idle = |driver: &Driver| driver.is_durable() && driver.is_flushed();
+    // The next node resends what a stalled connection has not taken, so all steps share one timeout for the output.
+    let flush_until = clock::boot() + DRAIN_TIMEOUT;
+    let is_idle = |driver: &Driver| driver.is_durable() && (driver.is_flushed() || clock::boot() >= flush_until);
     store.wait_while(driver, DRAIN_TIMEOUT, |driver| !is_idle(driver) || driver.node().deferred_bytes() > 0).await?;
     // Handle or refuse the stanzas that are still delayed, for example by a rate limit, while the link can still carry
     // the responses.
