@@ -28,6 +28,8 @@ pub enum Group {
     /// The member of [`Self::Pageable`] whose ntfy topic has this digest, if the equal sites have that topic too. Browsers
     /// are never shared.
     SharedTopic(u64),
+    /// The members of [`Self::Pageable`] whose ntfy topic only this site has.
+    LocalTopic,
 }
 
 /// The members of every group. A clone shares each group's member set until that group changes, so comparing two

@@ -436,12 +436,17 @@ impl MemorySite {
 
     /// Whether the push service gets the request, and takes it.
     fn takes(&self, request: &PushRequest) -> bool {
-        self.push_retry_after.is_none() && turn(request) == Turn::Now
+        self.push_retry_after.is_none() && self.turn(request) == Turn::Now
+    }
+
+    /// Only a phone that other sites have too takes turns.
+    fn turn(&self, request: &PushRequest) -> Turn {
+        request.notification.alert.as_ref().filter(|_| self.has_phones).map_or(Turn::Now, |alert| alert.shared_phone)
     }
 
     /// Returns the report, if the request is for a page.
     fn push(&mut self, request: PushRequest) -> Option<Input> {
-        let retry_after = match turn(&request) {
+        let retry_after = match self.turn(&request) {
             Turn::Now => self.push_retry_after,
             Turn::After(wait) => Some(wait),
             Turn::Taken => None,
@@ -581,8 +586,4 @@ pub(super) fn declared_service(decl: &SiteDecl) -> ServiceConfig {
         files: decl.uploaders.as_ref().map(|_| FilesConfig::new(format!("https://{}", decl.name))),
         ..service(&decl.domain, "")
     }
-}
-
-fn turn(request: &PushRequest) -> Turn {
-    request.notification.alert.as_ref().map_or(Turn::Now, |alert| alert.shared_phone)
 }

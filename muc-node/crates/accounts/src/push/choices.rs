@@ -89,7 +89,9 @@ pub(crate) fn device_groups(
                 let topic = topic.filter(|topic| devices.contains(&Target::Ntfy { topic: (*topic).clone() }));
                 let digest = topic.and_then(|topic| token_hash(topic).first_chunk().copied().map(u64::from_be_bytes));
                 own.push(Group::Pageable);
-                own.extend(digest.map(Group::SharedTopic));
+                if devices.iter().any(|device| matches!(device, Target::Ntfy { .. })) {
+                    own.push(digest.map_or(Group::LocalTopic, Group::SharedTopic));
+                }
             }
             groups.insert(row.name.clone(), own);
         }

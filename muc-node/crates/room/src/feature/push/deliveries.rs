@@ -9,7 +9,7 @@ use serde_bytes::ByteBuf;
 use warren_alerts::{Alert, Counts, Id};
 use warren_model::gcra::{Gcra, Rate};
 use warren_model::notification::{Notification, PageReached, PagedAlert, Reason};
-use warren_model::{Group, LogKind, RecordRow, RoomRows, Row, Seq};
+use warren_model::{LogKind, RecordRow, RoomRows, Row, Seq};
 use warren_xmpp::{Content, Head, MessageType};
 
 use super::audience::Readers;
@@ -63,9 +63,11 @@ impl Unlogged {
 
     /// Adds the phones that the groups have listed since.
     fn identify_phones(&mut self, info: &RoomInfo) {
-        let Some(groups) = info.site().groups.as_ref().filter(|_| !self.unidentified.is_empty()) else { return };
+        if self.unidentified.is_empty() {
+            return;
+        }
         let phones = Phones::of(info);
-        for user in self.unidentified.extract_if(.., |user| groups.members(&Group::Pageable).contains(user)) {
+        for user in self.unidentified.extract_if(.., |user| !phones.may_be_unlisted(user)) {
             self.to.entry(user.clone()).or_default().phone = phones.get(&user);
         }
     }
@@ -127,7 +129,7 @@ pub(super) fn on_reached(room: &mut Room, reached: &PageReached) {
         state.unlogged.len() - 1
     });
     for (user, recipient) in reached.users.iter().zip(paged.to) {
-        if reached.is_ntfy && recipient.phone.is_none() && view.info.config().has_equal_sites() {
+        if reached.is_ntfy && phones.may_be_unlisted(user) {
             state.unlogged[at].unidentified.insert(user.clone());
         }
         let known = state.unlogged[at].to.entry(user.clone()).or_default();

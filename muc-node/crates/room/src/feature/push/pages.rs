@@ -253,16 +253,20 @@ impl Pages {
                 settled.insert(user.clone());
             }
             let mut page = page.filter(|page| page.due > self.requested || is_retry_due);
+            let since = owed.map_or(Duration::ZERO, |owed| owed.summoned_at);
+            let wait = |page: &Summons| self.turns.wait(attempts[page.covered[0]].attempt.due, since, readers);
             if let (Some(page), Some(phone)) = (&mut page, phones.get(&user)) {
                 let is_unheard = |at: usize, call| call != Call::Ordinary && !ledger.has_rung(phone, &attempts[at]);
-                let since = owed.map_or(Duration::ZERO, |owed| owed.summoned_at);
-                let wait =
-                    |unheard: &Summons| self.turns.wait(attempts[unheard.covered[0]].attempt.due, since, readers);
                 match Summons::of(&calls, attempts, is_unheard).map(|unheard| (wait(&unheard), unheard)) {
                     Some((Duration::ZERO, unheard)) => *page = Summons { due: page.due, ..unheard },
                     Some((wait, _)) => page.shared_phone = Turn::After(wait),
                     None => page.shared_phone = Turn::Taken,
                 }
+            } else if let Some(page) = &mut page
+                && phones.may_be_unlisted(&user)
+                && !wait(page).is_zero()
+            {
+                page.shared_phone = Turn::After(wait(page));
             }
             for summons in page.into_iter().chain(ordinary) {
                 let is_personal = summons.call == Call::NamedPage || is_conversation(view.info.jid());

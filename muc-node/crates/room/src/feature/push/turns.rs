@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use jid::BareJid;
 use warren_alerts::Id;
-use warren_model::UnixMs;
 use warren_model::notification::pause_after;
+use warren_model::{Group, UnixMs};
 
 use super::audience::Readers;
 use crate::state::RoomInfo;
@@ -38,6 +38,12 @@ impl<'a> Phones<'a> {
 
     pub(super) fn get(&self, user: &BareJid) -> Option<Id> {
         self.topics.get(user).map(|topic| in_room(self.info, &topic.to_string()))
+    }
+
+    /// Whether a topic of this user would be one that the groups do not list yet, and that the equal sites may have too.
+    pub(super) fn may_be_unlisted(&self, user: &BareJid) -> bool {
+        let is_local = self.info.site().groups.iter().any(|groups| groups.members(&Group::LocalTopic).contains(user));
+        self.info.config().has_equal_sites() && !is_local && !self.topics.contains_key(user)
     }
 }
 

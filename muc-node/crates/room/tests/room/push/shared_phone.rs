@@ -32,6 +32,8 @@ struct Team {
     clears: Vec<usize>,
     /// The sites that cannot reach ntfy.
     failing: BTreeSet<usize>,
+    /// A browser takes no turns.
+    has_only_browsers: bool,
     /// Until when each site paces Ann's pages.
     paused_until: [usize; 3],
 }
@@ -123,11 +125,11 @@ impl Team {
         };
         let pause = self.paused_until[site].saturating_sub(self.second);
         let retry_after = match page.alert.as_ref().unwrap().shared_phone {
-            Turn::After(wait) => Some(wait),
+            Turn::After(wait) if !self.has_only_browsers => Some(wait),
             Turn::Taken => None,
             Turn::Now if self.failing.contains(&site) => Some(2 * SECOND),
             Turn::Now if is_for_ann && pause > 0 => Some(Duration::from_secs(pause as u64)),
-            Turn::Now => {
+            Turn::Now | Turn::After(_) => {
                 if is_for_ann {
                     self.rings.push(Ring { second: self.second, site, attempt: page.attempt, alerts: page.count });
                     let recent = self.rings.iter().filter(|it| it.site == site && self.second < it.second + 60);
@@ -262,7 +264,7 @@ fn storm_rings_from_one_site_and_leaves_few_small_entries() {
 
 #[test]
 fn browser_on_one_site_counts_on_all_and_keeps_the_room_asleep() {
-    let mut team = Team::new(&[]);
+    let mut team = Team { has_only_browsers: true, ..Team::new(&[]) };
     assert_eq!(team.pageable(), [Some(0); 3]);
     team.set_groups(2, groups(2, &[], &["bob"]));
     assert_eq!(team.pageable(), [Some(1); 3]);
@@ -286,14 +288,28 @@ fn browser_on_one_site_counts_on_all_and_keeps_the_room_asleep() {
 
 #[test]
 fn phone_that_rings_before_the_groups_list_it_does_not_ring_from_the_other_sites() {
-    let mut team = Team::new(&[]);
-    team.failing.extend([1, 2]);
-    team.act(0, |room| fire(room, "db1"));
-    team.wait(1);
-    for at in ALL {
-        team.set_groups(at, groups(at, &TEAM, &[]));
-        team.failing.remove(&at);
+    for with_browser in [&[][..], &TEAM] {
+        let mut team = Team::new(&[]);
+        for at in ALL {
+            team.set_groups(at, groups(at, &[], with_browser));
+        }
+        team.act(0, |room| fire(room, "db1"));
+        for at in ALL {
+            team.set_groups(at, groups(at, &TEAM, &[]));
+        }
+        team.wait(30);
+        assert_eq!(team.take_rings(), [(0, 1)]);
     }
-    team.wait(30);
-    assert_eq!(team.take_rings(), [(0, 1)]);
+}
+
+#[test]
+fn phone_that_only_one_site_has_waits_for_no_turn() {
+    let mut team = Team::new(&[]);
+    let mut local = Groups::clone(&groups(2, &[], &["ann"]));
+    local.insert(Group::LocalTopic, "ann@s2.lit".parse().unwrap());
+    team.set_groups(2, local.into());
+    team.hand_over(2, "ann");
+    team.failing.extend([0, 1]);
+    team.act(0, |room| fire(room, "db1"));
+    assert_eq!(team.take_rings(), [(2, 1)]);
 }
