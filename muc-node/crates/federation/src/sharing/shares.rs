@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jid::BareJid;
 use serde::{Deserialize, Serialize};
-use warren_model::{PeerConfig, RecordRow, Seq};
+use warren_model::{Affiliation, PeerConfig, RecordRow, Seq};
 use warren_xmpp::El;
 
 use super::copy;
@@ -70,9 +70,28 @@ pub struct Source {
     /// The users whom remote owners have banned here, each with that owner, until the source has decided.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub queued_bans: BTreeMap<BareJid, BareJid>,
+    /// [`Header::relayed`] of the current offer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub relayed: Option<Version>,
+    /// In a relay: the source's [`Header::unseen`], which it drops as soon as the relay has confirmed the offer.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unseen: Option<(Version, Version)>,
+    /// In a relay: the removals and bans that the source has lost, until it has acknowledged them.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub forgotten: BTreeMap<BareJid, Affiliation>,
 }
 
 impl Source {
+    /// Whether a restore may have erased this version from the source.
+    pub fn may_have_lost(&self, version: Version) -> bool {
+        Header { unseen: self.unseen, ..Header::default() }.may_predate(self.version(), version)
+    }
+
+    /// Whether the source has yet to acknowledge a failed invitation, or something that it has lost.
+    pub fn has_reports(&self) -> bool {
+        !self.undelivered.is_empty() || !self.forgotten.is_empty()
+    }
+
     pub fn version(&self) -> Version {
         self.offer.as_deref().and_then(version_of).unwrap_or(Version::NONE)
     }

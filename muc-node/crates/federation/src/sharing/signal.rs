@@ -43,6 +43,8 @@ pub enum Signal {
         invitee: BareJid,
         reason: String,
     },
+    /// A relay passes on a removal or a ban that its copy knows, and that the source has lost in a restore.
+    Forgotten(BareJid, Affiliation),
     Noted(BareJid),
 }
 
@@ -65,6 +67,9 @@ impl Signal {
             "describe" => Self::Describe(Header::read(child).into()),
             "state" => Self::State(Part::read(child)?.into()),
             "unknown" => Self::Unknown(Header::read(child).into()),
+            "undelivered" if flag("lost") => {
+                Self::Forgotten(read_address(child, "jid")?, Affiliation::parse(&child.attr("lost")?)?)
+            }
             "undelivered" => Self::Undelivered {
                 invitee: read_address(child, "jid")?,
                 reason: truncate(&child.text(), MAX_REASON_CHARS),
@@ -110,6 +115,8 @@ pub struct Header {
     pub unseen: Option<(Version, Version)>,
     /// Like `unseen`, but the copy must not object.
     pub overrides: Option<(Version, Version)>,
+    /// If the sender relays a user's room: the version that it has from its own source.
+    pub relayed: Option<Version>,
     /// The sender's site is recovering, and the sender has not received the copy's state yet.
     pub is_recovering: bool,
 }
@@ -134,6 +141,7 @@ impl Header {
             lost,
             unseen,
             overrides,
+            relayed: read_relayed(element),
             is_recovering: element.attr("recovering").is_some(),
         }
     }
@@ -148,12 +156,17 @@ impl Header {
             .attr_opt("recovering", self.is_recovering.then_some("true"))
             .attr_opt("overrides", self.overrides.map(|(after, before)| format!("{after} {before}")))
             .attr_opt("unseen", self.unseen.map(|(after, before)| format!("{after} {before}")))
+            .attr_opt("relayed", self.relayed.map(id_of))
     }
 
     /// Whether a stanza with this header and the version `offered` may lack a change that the version `stored` has.
     pub fn may_predate(&self, offered: Version, stored: Version) -> bool {
         offered < stored || self.unseen.is_some_and(|(after, before)| after < stored && stored < before)
     }
+}
+
+fn read_relayed(element: &ChildRef<'_>) -> Option<Version> {
+    version_of(&element.attr("relayed")?)
 }
 
 /// One stanza of an offer.
@@ -219,6 +232,8 @@ pub struct Objection {
     pub is_members_only: bool,
     /// A withdrawal has deleted the copy, so none of the site's users is a member.
     pub is_deleted: bool,
+    /// [`Header::relayed`] of the offer that the copy has.
+    pub relayed: Option<Version>,
 }
 
 impl Objection {
@@ -229,6 +244,7 @@ impl Objection {
             is_partial: element.attr("more").is_some(),
             is_members_only: element.attr("members-only").is_some(),
             is_deleted: element.attr("deleted").is_some(),
+            relayed: read_relayed(element),
         }
     }
 
@@ -246,6 +262,7 @@ impl Objection {
             .attr_opt("more", is_partial.then_some("true"))
             .attr_opt("members-only", self.is_members_only.then_some("true"))
             .attr_opt("deleted", self.is_deleted.then_some("true"))
+            .attr_opt("relayed", self.relayed.map(id_of))
             .raw(&items)
     }
 }

@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use warren_federation::Record;
 use warren_federation::archive::{Key, key_of};
 use warren_federation::sharing::MAX_REPLACED_SESSIONS;
+use warren_federation::{Record, Version};
 use warren_model::query::MAX_FOREIGN_IDS;
 use warren_model::rows::Tombstone;
 use warren_model::{Seq, UnixMs};
@@ -30,6 +30,9 @@ pub(super) struct Predecessor {
     pub horizon: UnixMs,
     /// The horizon that would apply without any keys.
     end: UnixMs,
+    /// For a withdrawn copy: the version that its relay had from the source.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub relayed: Option<Version>,
 }
 
 impl Record for Predecessor {
@@ -83,9 +86,11 @@ pub(crate) fn remains_of(room: &Room) -> Vec<u8> {
 
     let sessions = room.ended_sessions().chain(earlier.sessions).take(MAX_REPLACED_SESSIONS).collect();
     let horizon = if keeps_earlier { horizon } else { horizon.max(earlier.end) };
+    let relayed = info.shares().source.as_ref().and_then(|source| source.relayed);
+    let predecessor = Predecessor { sessions, keys, horizon, end: end.max(earlier.end), relayed };
     let mut remains = Vec::new();
     // Serialising plain data into a `Vec` cannot fail.
-    let _ = ciborium::into_writer(&Predecessor { sessions, keys, horizon, end: end.max(earlier.end) }, &mut remains);
+    let _ = ciborium::into_writer(&predecessor, &mut remains);
     remains
 }
 

@@ -33,6 +33,7 @@ mod follow;
 mod form_fields;
 mod hub_change;
 mod invitations;
+mod lost_relay;
 mod move_to_hub;
 mod offers;
 mod on_demand;
@@ -230,6 +231,7 @@ impl Sharing<'_> {
             Signal::Move(part) => self.handle_move_request(peer, stanza, part),
             Signal::Unknown(_) => self.handle_unknown(peer, id),
             Signal::Undelivered { invitee, reason } => self.handle_undelivered(peer, invitee, reason),
+            Signal::Forgotten(user, value) => self.handle_forgotten(peer, user, *value),
             Signal::Noted(invitee) => self.handle_noted(peer, invitee),
         }
     }
@@ -254,7 +256,7 @@ impl Sharing<'_> {
         let standbys = self.room.offers().update_offers();
         self.room.sender().update_access();
         self.room.offers().update_offers_to(&standbys);
-        if self.room.info.shares().active_source().is_some_and(|source| !source.undelivered.is_empty()) {
+        if self.room.info.shares().active_source().is_some_and(Source::has_reports) {
             self.room.federation.sharing.reports.start(self.now.mono);
         }
         self.room.federation.sharing.is_current = true;

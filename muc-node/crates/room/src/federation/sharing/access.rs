@@ -55,7 +55,7 @@ pub(super) fn with_service_bans<'a>(mut entries: Entries<'a>, bans: impl Iterato
 }
 
 /// The members and the bans that an offer contains.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Access(BTreeMap<Key, Affiliation>);
 
 impl Access {

@@ -6,7 +6,7 @@ use data_encoding::HEXLOWER;
 use jid::BareJid;
 use sha2::{Digest, Sha256};
 use warren_federation::sharing::{Delegation, Withdrawal, copy, element, terms};
-use warren_federation::{CopyKind, Record};
+use warren_federation::{CopyKind, Record, Version};
 use warren_model::conversation::is_conversation;
 use warren_model::{Affiliation, AffiliationRow, PeerConfig, RoomConfig};
 use warren_xmpp::El;
@@ -186,6 +186,10 @@ impl PeerFeature<'_, Offers> {
         let Update { digest, access, is_withdrawn, has_lost_route } = update;
         let has_joined = self.room.federation.peers().any(|peer| peer.domain() == copy.domain());
         let offer = self.state.by_copy.entry(copy.clone()).or_insert_with(|| Offer::new(!has_joined));
+        if offer.state.version() == Version::NONE && self.room.info.shares().is_invited_copy() {
+            // A relay's first offer repeats its source's, and is no decision that would override the copy's objection.
+            offer.access = Some(access.clone());
+        }
         let was_restricted = offer.is_members_only;
         offer.is_members_only &= !self.room.info.config().members_only;
         let has_changed =

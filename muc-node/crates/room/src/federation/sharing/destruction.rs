@@ -32,7 +32,8 @@ pub fn response_from_tombstone(tombstone: &Tombstone, stanza: &Stanza, site: &Si
         let offered = version_of(stanza.head.id.as_deref()?)?;
         let stored = withdrawn_at.filter(|stored| part.header.may_predate(offered, *stored))?;
         let is_deleted = kind_at(&tombstone.jid, site) == CopyKind::Invited;
-        (stored, Objection { is_deleted, ..Objection::default() }.to_element())
+        let relayed = Predecessor::of(tombstone).and_then(|it| it.relayed);
+        (stored, Objection { is_deleted, relayed, ..Objection::default() }.to_element())
     } else if let Some(version) = withdrawal_version(stanza) {
         (Some(version).filter(|it| Some(*it) <= withdrawn_at)?, sharing::accepted())
     } else {

@@ -50,6 +50,7 @@ impl Sharing<'_> {
         if header.overrides.is_some() && source.is_replaced_by(header) {
             self.save_snapshot();
         }
+        self.store_source(|source| source.relayed = header.relayed);
         self.apply_withdrawal(&source, id, kind);
     }
 

@@ -65,6 +65,9 @@ impl Sharing<'_> {
             overrides_after: None,
             former: None,
             queued_bans: BTreeMap::new(),
+            relayed: None,
+            unseen: None,
+            forgotten: BTreeMap::new(),
         };
         self.room.federation.access.keep_local(Seq(0));
         self.change_shares(|shares| shares.source = Some(source));
@@ -134,8 +137,9 @@ impl Sharing<'_> {
     }
 
     /// `old` is the source before this offer.
-    fn accept_offer(&mut self, peer: &BareJid, id: &str, part: &Part, old: &Source, offer: Assembly) {
+    fn accept_offer(&mut self, peer: &BareJid, id: &str, part: &Part, old: &Source, mut offer: Assembly) {
         let header = &part.header;
+        self.allow_for_restore(old, header, &mut offer);
         let is_new_session = old.session.is_some() && old.session != header.session;
         if old.is_replaced_by(header) {
             self.save_snapshot();
@@ -164,6 +168,7 @@ impl Sharing<'_> {
             source.local_access = None;
             source.notes.clone_from(&offer.notes);
             source.overrides_after = header.overrides.map(|(after, _)| after);
+            source.relayed = header.relayed;
             source.former = None;
             if !old.is_same_room(header) {
                 // A source that has forgotten its owners would refuse their bans, which therefore stay on this site.

@@ -162,16 +162,15 @@ impl Sharing<'_> {
 
     pub(super) fn send_due_delivery_reports(&mut self) {
         let source = self.room.info.shares().active_source();
-        let source = source.filter(|it| !it.undelivered.is_empty() && self.policy().is_allowed_peer(&it.room));
+        let source = source.filter(|it| it.has_reports() && self.policy().is_allowed_peer(&it.room));
         let Some(source) = source.cloned() else { return self.room.federation.sharing.reports.stop() };
         let timers = self.policy().peer_timers(&source.room);
         if self.room.federation.sharing.reports.poll(timers, self.now.mono) {
-            for (invitee, reason) in &source.undelivered {
-                self.room.offers().send_signal(
-                    &source.room,
-                    None,
-                    element("undelivered").attr("jid", invitee.as_str()).text(reason),
-                );
+            let report = |user: &BareJid| element("undelivered").attr("jid", user.as_str());
+            let failures = source.undelivered.iter().map(|(invitee, reason)| report(invitee).text(reason));
+            let losses = source.forgotten.iter().map(|(user, value)| report(user).attr("lost", value.as_str()));
+            for report in failures.chain(losses) {
+                self.room.offers().send_signal(&source.room, None, report);
             }
         }
     }
@@ -188,7 +187,10 @@ impl Sharing<'_> {
 
     pub(super) fn handle_noted(&mut self, peer: &BareJid, invitee: &BareJid) {
         if self.room.info.shares().source() == Some(peer) {
-            self.change_source(|source| drop(source.undelivered.remove(invitee)));
+            self.change_source(|source| {
+                source.undelivered.remove(invitee);
+                source.forgotten.remove(invitee);
+            });
         }
     }
 
@@ -242,6 +244,7 @@ impl Sharing<'_> {
         }
         self.change_source(|source| {
             source.undelivered.remove(user);
+            source.forgotten.remove(user);
             source.queued_bans.retain(|_, by| by != user);
         });
     }

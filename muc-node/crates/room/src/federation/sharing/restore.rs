@@ -83,9 +83,9 @@ impl Decisions {
 
 /// What a copy knows and its source has lost.
 #[derive(Default)]
-struct LostChanges {
+pub(super) struct LostChanges {
     /// The removals and the bans.
-    narrowed: Vec<(BareJid, Affiliation)>,
+    pub narrowed: Vec<(BareJid, Affiliation)>,
     is_members_only: bool,
     has_added_members: bool,
 }
@@ -110,7 +110,8 @@ impl Sharing<'_> {
         entries.sort_by_key(|(_, value)| *value == Affiliation::Member);
         let shares = self.room.info.shares();
         let is_members_only = self.room.info.config().members_only && !shares.is_invited_copy();
-        Objection { entries, is_members_only, ..Objection::default() }
+        let relayed = shares.source.as_ref().and_then(|source| source.relayed);
+        Objection { entries, is_members_only, relayed, ..Objection::default() }
     }
 
     pub(super) fn handle_objection(&mut self, copy: &BareJid, stored: Version, objection: &Objection) {
@@ -123,6 +124,9 @@ impl Sharing<'_> {
         // A relay has no state of its own to recover. Its source knows better than its copy.
         let is_relay = shares.source().is_some() || shares.is_invited_copy();
         let is_informed = is_relay && self.room.federation.sharing.has_heard_source;
+        if is_informed && self.object_for(copy, stored, objection) {
+            return;
+        }
         let lost =
             if is_informed { LostChanges::default() } else { self.room.offers().lost_changes(copy, stored, objection) };
         if !lost.is_empty() && self.room.info.shares().source().is_some() {
@@ -158,7 +162,7 @@ impl Sharing<'_> {
         adopted
     }
 
-    fn announce_restore(&mut self, copy: &BareJid) {
+    pub(super) fn announce_restore(&mut self, copy: &BareJid) {
         if std::mem::replace(&mut self.room.federation.sharing.has_announced_restore, true) {
             return;
         }
@@ -173,7 +177,7 @@ impl Sharing<'_> {
 }
 
 impl PeerFeature<'_, Offers> {
-    fn lost_changes(&self, copy: &BareJid, stored: Version, objection: &Objection) -> LostChanges {
+    pub(super) fn lost_changes(&self, copy: &BareJid, stored: Version, objection: &Objection) -> LostChanges {
         let mut lost = LostChanges::default();
         let Some(offer) = self.state.by_copy.get(copy) else { return lost };
         let is_undecided = |key| !offer.decisions.is_decided_after(key, stored);

@@ -8,7 +8,7 @@ use jid::BareJid;
 use serde::{Deserialize, Serialize};
 use warren_federation::sharing::terms::Assembly;
 use warren_federation::sharing::{
-    self, Entry, Header, Part, Snapshot, copy, created_element, element, id_of, version_of,
+    self, Entry, Header, Part, Snapshot, Source, copy, created_element, element, id_of, version_of,
 };
 use warren_federation::{CopyKind, Record, Retry, Version};
 use warren_model::recovery::RoomProgress;
@@ -141,12 +141,14 @@ impl PeerFeature<'_, Offers> {
     pub(super) fn header_for(&self, copy: &BareJid) -> Header {
         let StateRecovery { identity, reports, .. } = &self.state.state_recovery;
         let header = self.header();
+        let shares = self.room.info.shares();
         let inherited = reports.get(copy).and_then(|it| it.origin.as_ref()).or(identity.origin.as_ref());
         Header {
             origin: header.origin.clone().or_else(|| inherited.cloned()),
             moved: identity.moved_from.as_ref().filter(|from| from.room == *copy).and_then(|from| from.session.clone()),
             unseen: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.unseen(offer.state.version())),
             overrides: self.state.by_copy.get(copy).and_then(|offer| offer.decisions.overridden),
+            relayed: shares.source.as_ref().filter(|it| it.kind == CopyKind::Invited).map(Source::version),
             is_recovering: self.awaits_state_of(copy),
             ..header
         }

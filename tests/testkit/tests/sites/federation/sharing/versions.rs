@@ -238,3 +238,63 @@ fn offer_that_its_withdrawal_has_overtaken_neither_creates_a_copy_nor_reserves_t
     assert!(fleet.stored(1, "ops").is_none());
     assert_has(&fleet.join((1, "ann"), "ops"), "code='201'");
 }
+
+#[test]
+fn removal_and_ban_survive_a_restore_of_the_source_and_the_loss_of_its_relay() {
+    for (rank, affiliation, is_last) in
+        [("member", "none", false), ("admin", "outcast", false), ("member", "none", true)]
+    {
+        let mut fleet = fleet_with_shared_room();
+        fleet.set_affiliation(ANN, "plans", "bob@s2.lit", rank);
+        if !is_last {
+            fleet.invite(ANN, "plans", "ann@s2.lit");
+        }
+        fleet.wait(10);
+        let backup = fleet.back_up(1);
+        fleet.set_affiliation(ANN, "plans", "bob@s2.lit", affiliation);
+        fleet.wait(10);
+        fleet.offline.extend([1, 2]);
+        fleet.restore(1, backup);
+        fleet.reinstall(HUB);
+        fleet.reconnect(1);
+        fleet.join(ANN, "plans");
+        fleet.say(ANN, "plans", "secret");
+        fleet.wait(60);
+        fleet.restart(HUB);
+        fleet.reconnect(2);
+        for _ in 0..100 {
+            assert!(!fleet.join(BOB, COPY).contains("secret"), "{rank} {affiliation} {is_last}");
+            fleet.wait(1);
+        }
+        assert_eq!(fleet.affiliation(1, "plans", "bob@s2.lit").as_str(), affiliation);
+        assert_has(&fleet.log(1, "plans"), "restored from a backup");
+        if !is_last {
+            assert_has(&fleet.archive((2, "ann"), COPY), "secret");
+        }
+
+        fleet.set_affiliation(ANN, "plans", "bob@s2.lit", "none");
+        fleet.invite(ANN, "plans", "bob@s2.lit");
+        fleet.wait(10);
+        assert_has(&fleet.join(BOB, COPY), JOINED);
+    }
+}
+
+#[test]
+fn member_whom_a_copy_has_missed_survives_a_restart_of_the_source_and_the_loss_of_its_relay() {
+    for is_confirmed in [false, true] {
+        let mut fleet = fleet_with_shared_room();
+        fleet.wait(10);
+        fleet.offline.insert(2);
+        fleet.offline.extend((!is_confirmed).then_some(1));
+        fleet.restart(1);
+        fleet.join(ANN, "plans");
+        fleet.set_affiliation(ANN, "plans", "ann@s2.lit", "member");
+        fleet.wait(10);
+        fleet.reinstall(HUB);
+        fleet.reconnect(1);
+        fleet.wait(60);
+        fleet.reconnect(2);
+        fleet.wait(100);
+        assert_has(&fleet.join((2, "ann"), COPY), JOINED);
+    }
+}
