@@ -107,14 +107,14 @@ impl Ledger {
     }
 
     /// Applies a sync in which the peer names `known` as the latest check that it has received from this room. Returns
-    /// whether the ledger has changed.
-    pub fn on_sync(&mut self, session: Option<RoomInstance>, known: CheckId, now: UnixMs) -> bool {
+    /// whether the ledger has changed. No restore or rebuild follows `loaded_at`, when the room was loaded.
+    pub fn on_sync(&mut self, session: Option<RoomInstance>, known: CheckId, loaded_at: UnixMs, now: UnixMs) -> bool {
         let is_first = self.is_new();
-        self.intact_since.get_or_insert(now);
+        self.intact_since.get_or_insert(loaded_at);
         let is_rebuilt = std::mem::replace(&mut self.session, session) != session && !is_first;
         let has_lost = known > self.issued;
         if has_lost {
-            self.on_forgotten_check(self.issued, now);
+            self.on_forgotten_check(self.issued, loaded_at);
             self.issued = known;
         }
         if is_rebuilt {
@@ -128,20 +128,20 @@ impl Ledger {
         is_first || is_out_of_step
     }
 
-    /// Records that this room has lost entries.
-    pub fn on_loss(&mut self, now: UnixMs) {
-        self.intact_since = self.intact_since.map(|since| since.max(now));
+    /// Records that this room has lost entries from before the time `before`.
+    pub fn on_loss(&mut self, before: UnixMs) {
+        self.intact_since = self.intact_since.map(|since| since.max(before));
         self.settled = Settled::default();
         self.must_compare = true;
     }
 
     /// Records that the peer knows of a later check than `latest`.
-    fn on_forgotten_check(&mut self, latest: CheckId, now: UnixMs) {
+    fn on_forgotten_check(&mut self, latest: CheckId, loaded_at: UnixMs) {
         if latest == 0 {
             // What looked like a first join was that of a rebuilt room.
             self.since = Some(UnixMs(0));
         }
-        self.on_loss(now);
+        self.on_loss(loaded_at);
     }
 
     fn issue(&mut self, now: UnixMs) -> CheckId {
@@ -182,10 +182,10 @@ impl Ledger {
     }
 
     /// Records that the messages of the peer's check end at the position `through`.
-    pub fn receive(&mut self, check: &Check, through: Seq, now: UnixMs) {
+    pub fn receive(&mut self, check: &Check, through: Seq, loaded_at: UnixMs) {
         let start = self.start_of(check);
         if self.has_forgotten(check) {
-            self.on_forgotten_check(self.received.id, now);
+            self.on_forgotten_check(self.received.id, loaded_at);
         }
         self.must_compare |= start.is_none();
         self.previous = Checkpoint { id: check.base, through: start.unwrap_or(through) };
@@ -284,8 +284,8 @@ mod tests {
     fn pair() -> (Ledger, Ledger) {
         let mut sender = Ledger::default();
         let mut receiver = Ledger::default();
-        sender.on_sync(SESSION, 0, at(1));
-        receiver.on_sync(SESSION, 0, at(1));
+        sender.on_sync(SESSION, 0, at(1), at(1));
+        receiver.on_sync(SESSION, 0, at(1), at(1));
         let check = sender.begin_check(Tally::default(), false, at(2));
         receiver.receive(&check, Seq(7), at(2));
         sender.confirm(check.id, Seq(5));
@@ -299,7 +299,7 @@ mod tests {
             let check = sender.begin_check(Tally::default(), false, at(second));
             assert_eq!(receiver.start_of(&check), Some(Seq(7)));
             receiver.receive(&check, Seq(9), at(second));
-            assert!(!sender.on_sync(SESSION, receiver.received_id(), at(second)));
+            assert!(!sender.on_sync(SESSION, receiver.received_id(), at(1), at(second)));
         }
         assert!(!sender.must_compare && !receiver.must_compare);
     }
@@ -308,12 +308,14 @@ mod tests {
     fn either_room_learns_of_its_own_loss() {
         let (mut sender, receiver) = pair();
         let mut restored = Ledger::default();
-        restored.on_sync(SESSION, receiver.received_id(), at(8));
+        restored.on_sync(SESSION, receiver.received_id(), at(1), at(8));
         assert!(restored.must_compare);
 
         let mut restored = Ledger::default();
-        restored.on_sync(SESSION, 0, at(8));
-        assert!(sender.on_sync(SESSION, restored.received_id(), at(8)) && sender.must_check && !sender.must_compare);
+        restored.on_sync(SESSION, 0, at(1), at(8));
+        assert!(
+            sender.on_sync(SESSION, restored.received_id(), at(1), at(8)) && sender.must_check && !sender.must_compare
+        );
         restored.receive(&sender.begin_check(Tally::default(), false, at(9)), Seq(1), at(9));
         assert!(restored.must_compare);
         assert_eq!(restored.intact_since, Some(at(9)));

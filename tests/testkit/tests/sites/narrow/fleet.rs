@@ -182,6 +182,14 @@ impl Fleet {
         peer
     }
 
+    /// The numbers of the messages that the site's user has received.
+    pub fn shown(&self, site: usize) -> Vec<usize> {
+        let user = user(site, 0);
+        let received =
+            self.network.to_users.iter().filter(|it| it.head.to.as_ref().is_some_and(|to| to.as_str() == user));
+        received.filter_map(|stanza| number_of(stanza.head.id.as_deref())).collect()
+    }
+
     pub fn wait(&mut self, seconds: u64) {
         self.advance(Duration::from_secs(seconds));
     }

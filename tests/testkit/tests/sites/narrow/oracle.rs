@@ -10,9 +10,8 @@ use warren_model::recovery::SourceProgress;
 use warren_node::Node;
 use warren_testkit::memory::to_xml;
 
-use super::fleet::{FIRST_GREETING, Fleet, SECRETS, number_of};
+use super::fleet::{FIRST_GREETING, Fleet, SECRETS};
 use super::plan::{Shape, Step};
-use crate::federation::world::user;
 
 /// Includes the delay of the audit after a sync.
 const ROUND_SECONDS: u64 = 360;
@@ -263,9 +262,7 @@ fn check_shown(fleet: &mut Fleet, site: usize, kept: &Kept) -> Result<(), Failur
     if fleet.losses.contains(&site) {
         return Ok(());
     }
-    let user = user(site, 0);
-    let received = fleet.network.to_users.iter().filter(|it| it.head.to.as_ref().is_some_and(|to| to.as_str() == user));
-    let shown: Vec<_> = received.filter_map(|stanza| number_of(stanza.head.id.as_deref())).collect();
+    let shown = fleet.shown(site);
     let stored = fleet.stored(site).into_iter().map(|(number, _)| number);
     let stored: BTreeSet<_> = stored.chain(fleet.deliberate.deleted_on(site)).collect();
     for number in stored.iter().filter(|it| **it < FIRST_GREETING && !kept.removals.contains(it)) {

@@ -509,3 +509,22 @@ fn audit_that_its_peering_has_left_unfinished_holds_up_no_later_comparison() {
     let end = [Isolate(1), Say(0, 18), Wait(16_505), Wait(979), Wait(317), Trim, Say(2, 19), Say(1, 20), Mute(2, 1)];
     check(Equal(3), &[&losses[..], &outage, &chat, &end].concat());
 }
+
+#[test]
+fn new_store_shows_a_fetched_message_from_between_its_start_and_its_first_sync() {
+    for (loss, other_loss) in [(Rebuild(2), Rebuild(0)), (Rebuild(2), Restore(0)), (Restore(2), Restore(0))] {
+        let mut fleet = Fleet::new(Equal(3));
+        let start =
+            [Say(0, 0), Restart(2), Wait(400_000), BackUp(0), Isolate(2), loss, Isolate(2), Say(2, 1), Wait(5000)];
+        // Site 0 recovers the message, and so does not send it in sequence.
+        let outage = [Say(1, 2), Wait(5000), other_loss, Cut(0, 2), Wait(60_000)];
+        for step in [&start[..], &outage].concat() {
+            fleet.perform(step);
+        }
+        fleet.network.heal(0, 2);
+        fleet.wait(100);
+        let late: Vec<_> = fleet.stored(2).into_iter().filter(|(_, it)| it.late).map(|(number, _)| number).collect();
+        assert_eq!(late, [2], "{loss:?}, {other_loss:?}");
+        assert!(fleet.shown(2).contains(&2));
+    }
+}

@@ -33,6 +33,8 @@ pub(super) struct Audits {
     /// The earliest time at which an ordinary sync makes the room ask for its unavailable files again.
     next_file_retry: Duration,
     pub due: Option<Duration>,
+    /// When the room handled its first input since it was loaded.
+    loaded_at: Option<Duration>,
 }
 
 #[derive(Debug, Default)]
@@ -194,6 +196,12 @@ impl Repair<'_> {
         &mut self.room.peer_features.repairs.audits
     }
 
+    /// A store is replaced only while its rooms are not loaded, so no restore or rebuild has removed a later message.
+    fn loaded_at(&self) -> UnixMs {
+        let loaded_at = self.room.peer_features.repairs.audits.loaded_at.unwrap_or(self.now.mono);
+        self.now.wall.minus(self.now.mono.saturating_sub(loaded_at))
+    }
+
     pub(in crate::federation) fn is_audited_with(&self, peer: &BareJid) -> bool {
         self.room.federation.peering(peer).is_some_and(is_audited)
     }
@@ -227,6 +235,7 @@ impl Repair<'_> {
             return;
         }
         let now = self.now;
+        let loaded_at = self.loaded_at();
         // A room that follows a destruction has lost nothing, although it has no ledger.
         let is_successor = self.room.federation.predecessor.is_some() && !self.room.info.shares().is_copy();
         let intact_since = self.audits().intact_since(peer).or(is_successor.then_some(UnixMs(0)));
@@ -238,7 +247,7 @@ impl Repair<'_> {
             let ledger = &mut audit.ledger;
             // A tally omits the room's own messages, which a restore may have lost unnoticed.
             ledger.must_compare |= is_equal;
-            if ledger.on_sync(sync.session, sync.extensions.audit.unwrap_or_default(), now.wall) {
+            if ledger.on_sync(sync.session, sync.extensions.audit.unwrap_or_default(), loaded_at, now.wall) {
                 ledger.save(peer, &mut room.outbox);
             }
             let limit = audit.started_at.filter(|_| !ledger.must_check && !ledger.must_compare);
@@ -253,11 +262,11 @@ impl Repair<'_> {
         self.audits().wake_at(now.mono);
     }
 
-    /// Records that the log has lost entries. The room compares it with each neighbour's after `delay`.
-    pub(super) fn audit_after_loss(&mut self, delay: Duration) {
+    /// Records that the log has lost entries from before `before`. The room compares it with each neighbour's after `delay`.
+    pub(super) fn audit_after_loss(&mut self, before: UnixMs, delay: Duration) {
         let audits = &mut self.room.peer_features.repairs.audits;
         for (peer, audit) in audits.peers.iter_mut().filter(|(_, audit)| audit.ledger.intact_since.is_some()) {
-            audit.ledger.on_loss(self.now.wall);
+            audit.ledger.on_loss(before);
             audit.ledger.save(peer, &mut self.room.outbox);
             audit.start_by(self.now.mono + delay);
         }
@@ -281,7 +290,7 @@ impl Repair<'_> {
     /// Called when a peer has named an entry that a restore has removed from the log.
     pub(in crate::federation) fn audit_after_restore(&mut self) {
         self.room.federation.access.on_loss(&self.room.info, &mut self.room.outbox);
-        self.audit_after_loss(DELAY_AFTER_SYNC);
+        self.audit_after_loss(self.loaded_at(), DELAY_AFTER_SYNC);
     }
 
     /// Compares the entries of one instant with `peer`, which has sent one that the room has not logged.
@@ -353,6 +362,7 @@ impl Repair<'_> {
     /// Does the work that is due. Called after each input.
     pub(super) fn continue_audits(&mut self) {
         let audits = &mut self.room.peer_features.repairs.audits;
+        audits.loaded_at.get_or_insert(self.now.mono);
         if audits.due.take_if(|due| *due <= self.now.mono).is_none() {
             return;
         }
@@ -505,7 +515,7 @@ impl Repair<'_> {
         let follows_destruction = self.room.federation.predecessor.is_some() && audit.ledger.received_id() == 0;
         let has_forgotten = audit.ledger.has_forgotten(&check);
         let intact_since = audit.ledger.intact_since;
-        audit.ledger.receive(&check, scan.end_of_match(), self.now.wall);
+        audit.ledger.receive(&check, scan.end_of_match(), self.loaded_at());
         if follows_destruction {
             // The peer's earlier checks were for the destroyed room, so this one has lost nothing.
             audit.ledger.intact_since = intact_since;

@@ -144,7 +144,7 @@ impl Repair<'_> {
         self.holes().is_sealed = true;
         self.save_holes();
         if has_new_holes {
-            self.audit_after_loss(Duration::ZERO);
+            self.audit_after_loss(self.now.wall, Duration::ZERO);
         }
         self.end_scan();
     }
