@@ -106,15 +106,41 @@ pub struct Period {
     /// See [`Access::record_join`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     joined_after: Option<Seq>,
-    /// Since this room's latest loss, its standby has stated `since`.
+    /// The room knows `since` despite a doubt: its standby has stated it since the latest loss, or there was no loss.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_confirmed: bool,
+    /// `since` comes from another site or from the administrator, so the period may have begun before `head`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_backdated: bool,
+}
+
+/// The end of the log when a period began.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Start {
+    head: Seq,
+    last_at: UnixMs,
+}
+
+impl Start {
+    /// Whether a recovered entry claims a time after the start, although the log had it before.
+    fn refutes(self, entry: Entry) -> bool {
+        entry.seq <= self.head && matches!(entry.arrival, Arrival::Recovered(time) if time > self.last_at)
+    }
 }
 
 impl Period {
     /// The time of the oldest message in the period. Unlike a position, it means something to another site.
     pub fn since(self) -> UnixMs {
         self.since.unwrap_or(self.last_at)
+    }
+
+    fn start(self) -> Option<Start> {
+        (!self.is_backdated).then_some(Start { head: self.head, last_at: self.last_at })
+    }
+
+    /// Whether the entry was written at `since` or later, by its `time` and as far as its position allows.
+    fn has_time(self, entry: Entry, time: UnixMs, since: UnixMs) -> bool {
+        time >= since && !self.start().is_some_and(|start| start.refutes(entry))
     }
 
     /// The position before the first entry that the period would have without a join.
@@ -133,13 +159,17 @@ impl Period {
 struct EndedPeriod {
     positions: Range<Seq>,
     times: Range<UnixMs>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    start: Option<Start>,
 }
 
 impl EndedPeriod {
     fn contains(&self, entry: Entry) -> bool {
         match entry.arrival {
             Arrival::InSequence => self.positions.contains(&entry.seq),
-            Arrival::Recovered(time) => self.times.contains(&time),
+            Arrival::Recovered(time) => {
+                self.times.contains(&time) && !self.start.is_some_and(|start| start.refutes(entry))
+            }
             Arrival::FromHub(time) => time >= self.times.start && entry.seq < self.positions.end,
         }
     }
@@ -250,7 +280,7 @@ impl<'peer> Reader<'_, 'peer> {
         //    history.
         self.is_in_current_period(current, entry)
             || self.ended.iter().any(|period| period.contains(entry))
-            || self.is_in_join_history(entry)
+            || self.is_in_join_history(current, entry)
     }
 
     /// True only if the verdict is the same for all entries between these two, by position and by the time of arrival.
@@ -260,16 +290,23 @@ impl<'peer> Reader<'_, 'peer> {
         let starts_at = |seq: Seq| first.seq < seq && seq <= last.seq;
         let ends_at = |seq: Option<Seq>| seq.is_some_and(|seq| starts_at(seq.next()));
         let splits_at = |time: UnixMs| first.arrival.time() < Some(time) && Some(time) <= last.arrival.time();
+        let splits_at_start = |Start { head, last_at }| {
+            matches!(first.arrival, Arrival::Recovered(_))
+                && first.seq <= head
+                && (head < last.seq || splits_at(last_at.plus(Duration::from_millis(1))))
+        };
         let has_bound = || {
             ends_at(*destroyed_through)
                 || self.present.subject.is_some_and(|subject| starts_at(subject) || starts_at(subject.next()))
                 || withdrawals.iter().any(|(start, end)| starts_at(*start) || end.is_some_and(starts_at))
                 || self.current.is_some_and(|period| ends_at(period.after(self.role)) || splits_at(period.since()))
-                || self.ended.iter().any(|EndedPeriod { positions, times }| {
+                || self.current.and_then(Period::start).is_some_and(splits_at_start)
+                || self.ended.iter().any(|EndedPeriod { positions, times, start }| {
                     starts_at(positions.start)
                         || starts_at(positions.end)
                         || splits_at(times.start)
                         || splits_at(times.end)
+                        || start.is_some_and(splits_at_start)
                 })
                 || ends_at(Some(self.present.before_history))
                 || splits_at(self.present.history_since)
@@ -286,16 +323,16 @@ impl<'peer> Reader<'_, 'peer> {
             // The period has no time for a visitor's first join.
             (Arrival::Recovered(_), Role::Visitor) => false,
             (Arrival::FromHub(time), Role::Visitor) => is_after_start && time >= current.since(),
-            (Arrival::Recovered(time) | Arrival::FromHub(time), _) => time >= current.since(),
+            (Arrival::Recovered(time) | Arrival::FromHub(time), _) => current.has_time(entry, time, current.since()),
         }
     }
 
-    fn is_in_join_history(&self, entry: Entry) -> bool {
+    fn is_in_join_history(&self, current: Period, entry: Entry) -> bool {
         self.role != Role::Upstream
             && self.ended.is_empty()
             && match entry.arrival {
                 Arrival::InSequence => entry.seq > self.present.before_history,
-                Arrival::Recovered(time) => time >= self.present.history_since,
+                Arrival::Recovered(time) => current.has_time(entry, time, self.present.history_since),
                 // A standby's join history can be older than the one that its hub would give.
                 Arrival::FromHub(_) => false,
             }
@@ -320,6 +357,13 @@ impl<'peer> Reader<'_, 'peer> {
     /// The position before the current period, if a withdrawal precedes it.
     pub fn withdrawn_through(&self) -> Option<Seq> {
         self.current.filter(|_| !self.ended.is_empty() && self.role != Role::Mirror).map(|period| period.head)
+    }
+
+    /// Whether the room has itself recorded a withdrawal of the site, and the start of each of its periods.
+    pub fn knows_withdrawals(&self) -> bool {
+        !self.ended.is_empty()
+            && self.ended.iter().all(|period| period.start.is_some())
+            && self.current.is_some_and(|period| !period.is_backdated)
     }
 
     /// Whether the room was first shared with the site after the position `seq`.
@@ -369,7 +413,7 @@ impl Access {
         let since = if role == Role::Visitor || is_unknown { now } else { period.since() };
         let positions = period.after(role).unwrap_or(last).next()..last.next();
         let periods = self.ended.entry(site.into()).or_default();
-        periods.push(EndedPeriod { positions, times: since..now });
+        periods.push(EndedPeriod { positions, times: since..now, start: period.start() });
         periods.sort_by_key(|it| std::cmp::Reverse(it.positions.end.0.saturating_sub(it.positions.start.0)));
         periods.truncate(MAX_ENDED_PERIODS);
         self.has_changed = true;

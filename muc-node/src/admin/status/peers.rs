@@ -338,7 +338,7 @@ impl<'a> Tally<'a> {
                 Reason::PeerLagging => "the peer is slow to acknowledge messages".to_owned(),
                 Reason::MessagesMissing => describe_gap(example.gap).to_owned(),
                 Reason::HistoryWithheld => {
-                    "this site has forgotten since when the peer may read the room, and withholds recovered messages"
+                    "this site cannot tell whether the peer may read some recovered messages, and withholds them"
                         .to_owned()
                 }
                 Reason::RecoveryNeeded => {

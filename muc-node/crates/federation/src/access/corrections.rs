@@ -20,7 +20,8 @@ impl Access {
     pub fn adopt(&mut self, site: &str, since: UnixMs, before: Option<Seq>, present: Present) {
         if let Some(period) = self.current.get_mut(site) {
             let Present { head, last_at, .. } = present;
-            *period = Period { head, last_at, history: before, since: Some(since), ..Period::default() };
+            *period =
+                Period { head, last_at, history: before, since: Some(since), is_backdated: true, ..Period::default() };
             self.has_changed = true;
         }
     }

@@ -20,7 +20,7 @@ impl Period {
     /// `with_sequence` includes the earlier entries that were not recovered.
     fn released(self, with_sequence: bool) -> Self {
         let joined_after = with_sequence.then_some(Seq(0)).or(self.joined_after);
-        Self { since: Some(UnixMs(0)), joined_after, ..self }
+        Self { since: Some(UnixMs(0)), joined_after, is_backdated: true, ..self }
     }
 }
 
@@ -62,15 +62,16 @@ impl Access {
         if since != period.since() {
             self.doubts.remove(site);
         }
-        (period.since, period.is_confirmed) = (Some(since), true);
+        *period = Period { since: Some(since), is_confirmed: true, is_backdated: true, ..*period };
         self.has_changed = true;
         true
     }
 
-    /// Called when a site reports a withdrawal. A slow clock can date a later message into it, and so before the start
-    /// that the standby has confirmed. The earlier entries therefore remain in doubt.
-    pub fn record_reported_withdrawal(&mut self, site: &str) {
-        if self.period(site).is_some_and(|period| period.is_confirmed) && !self.doubts.contains_key(site) {
+    /// Called for a site that was once withdrawn. A slow clock can date a later message into that time, so the recovered
+    /// entries outside the site's periods are in doubt, even if the room knows those periods.
+    pub fn doubt_withdrawal(&mut self, site: &str) {
+        if let Some(period) = self.current.get_mut(site).filter(|_| !self.doubts.contains_key(site)) {
+            period.is_confirmed = true;
             self.set_doubt(site, Doubt::Harmless);
         }
     }

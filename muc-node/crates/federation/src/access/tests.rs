@@ -67,6 +67,11 @@ fn recovered(n: u64) -> Entry {
     Entry { arrival: Arrival::Recovered(at(n)), ..in_sequence(100 + n) }
 }
 
+/// A comparison has appended a message with the time 16 at the position `n`.
+fn misdated(n: u64) -> Entry {
+    Entry { arrival: Arrival::Recovered(at(16)), ..in_sequence(n) }
+}
+
 #[test]
 fn role_decides_what_a_site_gets_around_a_withdrawal() {
     for (role, expected) in [
@@ -212,7 +217,7 @@ fn entries_that_count_as_uniform_have_one_verdict() {
         unjoined.head = 6;
         for room in [first_period, copy, unjoined, Room::with_withdrawal(role)] {
             let reader = room.access.reader(&peer, role, room.present());
-            for entry in [in_sequence, recovered, from_hub] {
+            for entry in [in_sequence, recovered, from_hub, misdated] {
                 let uniform: Vec<_> = (1..20).filter(|n| reader.is_uniform(entry(*n), entry(n + 1))).collect();
                 assert!(uniform.len() > 8, "{role:?}");
                 for n in uniform {
@@ -221,4 +226,22 @@ fn entries_that_count_as_uniform_have_one_verdict() {
             }
         }
     }
+}
+
+#[test]
+fn future_time_does_not_move_a_recovered_entry_into_a_later_period() {
+    let mut room = Room::default();
+    room.share(10, true, Role::Downstream);
+    room.head = 12;
+    assert_eq!(room.table(Role::Downstream, misdated), "..........##");
+    room.share(17, false, Role::Downstream);
+    room.share(18, true, Role::Downstream);
+    assert_eq!(room.table(Role::Downstream, misdated), "..........########");
+
+    // A period that has started too late says nothing about the entries before it.
+    let mut room = Room::default();
+    room.share(10, true, Role::Downstream);
+    room.access.doubt(SHIP);
+    room.access.confirm(SHIP, at(15));
+    assert_eq!(room.table(Role::Downstream, misdated), "##########");
 }

@@ -137,6 +137,10 @@ impl Deliberate {
         self.doubtful.contains(&number)
     }
 
+    pub fn has_interrupted(&self) -> bool {
+        !self.withheld.is_empty()
+    }
+
     pub fn has_doubts(&self) -> bool {
         !self.doubtful.is_empty()
     }

@@ -101,7 +101,7 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         }
         if (fleet.losses.is_empty() || fleet.shape.is_equal())
             && fleet.recoveries == 0
-            && !advised.iter().all(|site| fleet.has_missed_deleted_message(*site))
+            && !advised.iter().all(|site| fleet.has_missed_deleted_message(*site) || doubts_fetched_entry(fleet, *site))
         {
             return fail("false alarm", format!("a recovery is advised on {advised:?}"));
         }
@@ -151,6 +151,17 @@ fn node(fleet: &Fleet, site: usize) -> &Node {
 
 /// The problems `RecoveryNeeded`, `RecoveryIncomplete` and `HistoryWithheld`, and what a paired site reports after a rebuild.
 fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
+    reports_own_loss(fleet, site) || fleet.withheld_from(site).into_iter().any(|other| fleet.outsider != Some(other))
+}
+
+/// Whether the site only withholds what its audit has fetched, from sites that it has withdrawn the room from.
+fn doubts_fetched_entry(fleet: &mut Fleet, site: usize) -> bool {
+    !reports_own_loss(fleet, site)
+        && fleet.deliberate.has_interrupted()
+        && fleet.messages(site).iter().any(|(_, message)| message.recovered)
+}
+
+fn reports_own_loss(fleet: &Fleet, site: usize) -> bool {
     let node = node(fleet, site);
     // No remedy is left for a file that a trusted source lacks.
     let has_remedy =
@@ -161,7 +172,6 @@ fn is_recovery_advised(fleet: &Fleet, site: usize) -> bool {
         || node.has_detected_loss()
         || node.lacks_messages()
         || is_incomplete
-        || fleet.withheld_from(site).into_iter().any(|other| fleet.outsider != Some(other))
 }
 
 /// The problem `RecoveryIncomplete` for a site that had not finished when the recovery ended.

@@ -511,6 +511,12 @@ fn audit_that_its_peering_has_left_unfinished_holds_up_no_later_comparison() {
 }
 
 #[test]
+fn hub_reports_a_fetched_message_that_a_slow_clock_has_dated_into_a_withdrawal() {
+    let outage = [Withdraw, Wait(400_000), RestartBehind(0), Mute(0, 3), Wait(400_000), Isolate(0)];
+    check(Standby, &[&outage[..], &[RestartBehind(1), Say(1, 15), Wait(51_006), Restore(1)]].concat());
+}
+
+#[test]
 fn new_store_shows_a_fetched_message_from_between_its_start_and_its_first_sync() {
     for (loss, other_loss) in [(Rebuild(2), Rebuild(0)), (Rebuild(2), Restore(0)), (Restore(2), Restore(0))] {
         let mut fleet = Fleet::new(Equal(3));

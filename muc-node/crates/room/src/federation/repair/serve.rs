@@ -206,9 +206,14 @@ impl Repair<'_> {
         let Request::Compare { range, digest, count, audit, keep, ref withdrawn, .. } = *request else {
             return Ok(Response::Equal);
         };
-        if !withdrawn.is_empty() {
-            self.room.federation.access.record_reported_withdrawal(peer.domain().as_str());
+        let site = peer.domain().as_str();
+        let access = &mut self.room.federation.access;
+        // A standby has the periods from its hub's offer, and doubts none.
+        if (!withdrawn.is_empty() || access.has_ended_period(site)) && self.room.info.primary().is_none() {
+            access.doubt_withdrawal(site);
         }
+        // A report has only the times of the messages around a withdrawal, so it covers more than the room's own record.
+        let withdrawn = if self.room.permits().reader(peer).knows_withdrawals() { &[][..] } else { withdrawn };
         let index = self.archive_index();
         let start = self.room.federation.lineage.audit_start.after;
         let first_kept = |memo: &mut Memo, name, readable: &Readable<'_, '_>| match keep {
@@ -238,7 +243,8 @@ impl Repair<'_> {
         if let Some(released) = &released {
             let kept_from = first_kept(memo, "released", released)?;
             let is_due = |group: &Group<'_>| is_asked(group, kept_from) & released.share(group);
-            let is_doubted = |group: &Group<'_>| group.is_message() & released.share(group) & !readable.share(group);
+            let is_omitted = |group: &Group<'_>| !readable.share(group) | is_withdrawn(group);
+            let is_doubted = |group: &Group<'_>| group.is_message() & released.share(group) & is_omitted(group);
             let is_withheld = |group: &Group<'_>| is_asked(group, kept_from) & is_doubted(group);
             let withheld = index.survey(memo, ("withheld", 0), &is_withheld).sum(range)?.count();
             is_equal = index.survey(memo, ("due", 0), &is_due).sum(range)?.digest() == digest;
@@ -261,7 +267,7 @@ impl Repair<'_> {
         };
         let access = &mut self.room.federation.access;
         if let Some(lacks_withheld) = lacks_withheld {
-            access.record_comparison(peer.domain().as_str(), lacks_withheld, self.now.wall);
+            access.record_comparison(site, lacks_withheld, self.now.wall);
         }
         access.save_changes(&self.room.info, &mut self.room.outbox);
         Ok(response)
