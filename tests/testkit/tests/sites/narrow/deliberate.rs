@@ -285,16 +285,16 @@ impl Fleet {
         let mut copies = (0..self.shape.sites()).flat_map(|holder| self.messages(holder));
         let written =
             copies.find(|(_, message)| number_of(message.id.as_deref()) == Some(number)).map(|(time, _)| time);
+        let removals = self.removals(site).len();
         // A comparison offers the newest messages by time, and orders those of one millisecond by their keys.
         let newer = self
             .messages(site)
             .into_iter()
             .filter(|(time, it)| Some(*time) >= written && number_of(it.id.as_deref()).is_some());
-        if written.is_some() && (written <= through || newer.count() >= max as usize) {
+        if written.is_some() && (written <= through || newer.count() + removals >= max as usize) {
             return true;
         }
         let had: BTreeSet<_> = self.numbers_on(site).into_iter().chain(self.deliberate.deleted_on(site)).collect();
-        let removals = self.removals(site).len();
         let serial = |number| self.written.get(&number).map(|message| message.serial);
         had.into_iter().filter(|other| serial(*other) > serial(number)).count() + removals >= max as usize
     }

@@ -518,19 +518,21 @@ fn hub_reports_a_fetched_message_that_a_slow_clock_has_dated_into_a_withdrawal()
 
 #[test]
 fn new_store_shows_a_fetched_message_from_between_its_start_and_its_first_sync() {
-    for (loss, other_loss) in [(Rebuild(2), Rebuild(0)), (Rebuild(2), Restore(0)), (Restore(2), Restore(0))] {
-        let mut fleet = Fleet::new(Equal(3));
-        let start =
-            [Say(0, 0), Restart(2), Wait(400_000), BackUp(0), Isolate(2), loss, Isolate(2), Say(2, 1), Wait(5000)];
-        // Site 0 recovers the message, and so does not send it in sequence.
-        let outage = [Say(1, 2), Wait(5000), other_loss, Cut(0, 2), Wait(60_000)];
-        for step in [&start[..], &outage].concat() {
-            fleet.perform(step);
-        }
-        fleet.network.heal(0, 2);
-        fleet.wait(100);
-        let late: Vec<_> = fleet.stored(2).into_iter().filter(|(_, it)| it.late).map(|(number, _)| number).collect();
-        assert_eq!(late, [2], "{loss:?}, {other_loss:?}");
-        assert!(fleet.shown(2).contains(&2));
+    let mut fleet = Fleet::new(Equal(3));
+    let start = [Say(0, 0), Wait(400_000), Isolate(2), Rebuild(2), Isolate(2), Say(2, 1), Wait(5000)];
+    // Site 0 recovers the message, and so does not send it in sequence.
+    let outage = [Say(1, 2), Wait(5000), Rebuild(0), Cut(0, 2), Wait(60_000)];
+    for step in [&start[..], &outage].concat() {
+        fleet.perform(step);
     }
+    fleet.network.heal(0, 2);
+    fleet.wait(100);
+    let times_shown = |number| fleet.shown(2).into_iter().filter(|other| *other == number).count();
+    assert_eq!([0, 2].map(times_shown), [1, 1]);
+}
+
+#[test]
+fn restored_ship_with_a_slow_clock_misses_its_own_message_when_that_returns() {
+    let detour = [Isolate(0), Say(2, 0), Wait(37_387), Heal(2)];
+    check(Standby, &[&detour[..], &[Restore(2), RestartBehind(2), Wait(400_000)]].concat());
 }

@@ -11,7 +11,7 @@ use warren_federation::ids::may_be_issued_by;
 use warren_federation::{Fmuc, Refusal, is_plausible_timestamp, origin_time, wire};
 use warren_model::conversation::is_conversation;
 use warren_model::fault::injected;
-use warren_model::{FmucKeyRow, LogKind, PeeringState, Row, UnixMs};
+use warren_model::{FmucKeyRow, LogKind, Now, PeeringState, Row, UnixMs};
 use warren_xmpp::{ChildRef, Content, El, Stanza, ns};
 
 use super::inbound::advanced_subject_time;
@@ -51,6 +51,11 @@ struct Received<'a> {
 impl Received<'_> {
     fn delay_stamp(&self) -> Option<UnixMs> {
         wire::delay_stamp(&self.stanza.content)
+    }
+
+    /// The time under which the peer's archive has the message, even if this site's clock takes it for a future one.
+    fn time_at_peer(&self, now: Now) -> UnixMs {
+        self.fmuc.t.or_else(|| self.delay_stamp()).unwrap_or(now.wall)
     }
 
     /// Identifies duplicates, so it must be equal on all sites. Each site rewrites the moderator's nickname in a
@@ -112,7 +117,7 @@ impl Sequence<'_> {
         }
         let sent_at = origin_time(self.now, fmuc.t, received.delay_stamp());
         if self.is_forgotten_duplicate(&received, sent_at) {
-            return self.room.repair().audit_message_at(peer, sent_at);
+            return self.room.repair().audit_message_at(peer, received.time_at_peer(self.now));
         }
         // The digest covers the stamps, because other software also returns the messages of Warren sites.
         let content = if self.may_stamp(peer) { content } else { content.filter(|child| !is_stamp(child)) };
@@ -235,11 +240,7 @@ impl Sequence<'_> {
         {
             return false;
         }
-        self.room.repair().pull_if_lost(
-            received.peer,
-            id,
-            origin_time(self.now, received.fmuc.t, received.delay_stamp()),
-        );
+        self.room.repair().pull_if_lost(received.peer, id, received.time_at_peer(self.now));
         if !self.publish_if_accepted_elsewhere(id, received.fmuc)
             && !received.syncing
             && received.delay_stamp().is_none()
