@@ -260,6 +260,10 @@ impl<'a> Federation<'a> {
     }
 
     fn handle_announcement(&mut self, peer: &BareJid, announcement: &Announcement, version: Version) {
+        if !self.room.federation.is_peer(peer) && self.room.info.policy().is_uplink_candidate(peer) {
+            // A restore has erased the join, and the peer would repeat its announcement without end.
+            return self.room.sender().joins().send_gone_from(peer, None);
+        }
         if !self.room.announcements().accept(peer, announcement, version) {
             return;
         }

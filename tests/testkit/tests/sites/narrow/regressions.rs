@@ -536,3 +536,8 @@ fn restored_ship_with_a_slow_clock_misses_its_own_message_when_that_returns() {
     let detour = [Isolate(0), Say(2, 0), Wait(37_387), Heal(2)];
     check(Standby, &[&detour[..], &[Restore(2), RestartBehind(2), Wait(400_000)]].concat());
 }
+
+#[test]
+fn restored_ship_leaves_the_standby_that_it_has_forgotten() {
+    check(Standby, &[Cut(0, 3), Wait(14_138), Restart(0), Restore(3)]);
+}

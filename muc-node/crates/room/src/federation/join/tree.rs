@@ -141,7 +141,7 @@ impl JoinSender<'_> {
     }
 
     /// Sends `<gone/>`, which the peer ignores unless `sync` is `None` or the number of its current sync.
-    pub(super) fn send_gone_from(&mut self, peer: &BareJid, sync: Option<u64>) {
+    pub(in crate::federation) fn send_gone_from(&mut self, peer: &BareJid, sync: Option<u64>) {
         let gone = wire::control_element().child(El::ns("gone", ns::WARREN_FMUC));
         self.room.send_control(peer, gone.children(sync.map(Numbering::number_element)));
     }
