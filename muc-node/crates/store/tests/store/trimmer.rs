@@ -87,8 +87,11 @@ impl Store {
     /// Marks all committed log entries as delivered, as a node does once every remote domain has confirmed them.
     fn confirm_delivery(&self) {
         let lane = self.ownership.lane;
-        let task = move |backend: &mut dyn Backend| drop(backend.trim_batches(lane, Batch(u64::MAX), &[]));
+        let (send, done) = channel();
+        let task = move |backend: &mut dyn Backend| drop(send.send(backend.trim_batches(lane, Batch(u64::MAX), &[])));
         self.submitter.run(Box::new(task)).unwrap();
+        // A trimmer that finds an undelivered entry pauses, and its clock stands still.
+        done.recv().unwrap().unwrap();
     }
 
     fn remaining(&mut self, room: u64) -> Vec<u64> {
