@@ -115,7 +115,9 @@ pub fn judge(fleet: &mut Fleet) -> Result<Vec<Excuse>, Failure> {
         }
         let is_due = |site: &usize| advised.contains(site) || round == PATIENT_ROUNDS && was_cut_short(fleet, *site);
         for site in sites.clone().filter(is_due).filter(|_| !fleet.shape.is_equal()).collect::<Vec<_>>() {
-            fleet.recover(site, true);
+            // A release needs no trust, which would also return the messages of a destroyed room.
+            let only_releases = fleet.losses.is_empty() && doubts_fetched_entry(fleet, site);
+            fleet.recover(site, !only_releases);
         }
     }
     result?;

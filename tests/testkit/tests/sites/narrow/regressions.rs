@@ -541,3 +541,8 @@ fn restored_ship_with_a_slow_clock_misses_its_own_message_when_that_returns() {
 fn restored_ship_leaves_the_standby_that_it_has_forgotten() {
     check(Standby, &[Cut(0, 3), Wait(14_138), Restart(0), Restore(3)]);
 }
+
+#[test]
+fn release_returns_no_message_of_a_destroyed_room() {
+    check(Candidates, &[Say(2, 11), Isolate(0), Destroy, Remove(1, 11), Interrupt(DeletedResource, 3012)]);
+}
