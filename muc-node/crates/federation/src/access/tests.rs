@@ -238,7 +238,7 @@ fn future_time_does_not_move_a_recovered_entry_into_a_later_period() {
     room.share(18, true, Role::Downstream);
     assert_eq!(room.table(Role::Downstream, misdated), "..........########");
 
-    // A period that has started too late says nothing about the entries before it.
+    // The standby has confirmed an earlier start, so the entries that were logged before the period belong to it too.
     let mut room = Room::default();
     room.share(10, true, Role::Downstream);
     room.access.doubt(SHIP);

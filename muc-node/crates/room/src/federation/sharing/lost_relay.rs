@@ -12,13 +12,13 @@ use super::invitations::next_site;
 use crate::feature::affiliation;
 
 impl Sharing<'_> {
-    /// Notes which versions the source may have lost, and corrects its offer by what it has not been told yet. `old` is the
-    /// source before this offer.
+    /// Stores the versions that the source may have lost, and applies to `offer` the removals and bans that the source has
+    /// not acknowledged yet. `old` is the source before this offer.
     pub(super) fn allow_for_restore(&mut self, old: &Source, header: &Header, offer: &mut Assembly) {
         if old.kind != CopyKind::Invited {
             return;
         }
-        // A source without any confirmation has no earlier members that it could readmit.
+        // If no offer was ever confirmed, the source has no earlier member list that a restore could bring back.
         let unseen = header.unseen.filter(|(confirmed, _)| *confirmed != Version::NONE);
         let awaits_copy = self.room.peer_features.offers.by_copy.values().any(|it| !it.state.is_acknowledged());
         let is_invited =
@@ -47,7 +47,8 @@ impl Sharing<'_> {
         !lost.is_empty()
     }
 
-    /// Returns false if too many reports are waiting. Whoever has named the entry repeats it.
+    /// Applies a removal or a ban, and queues its report to the source. Returns false if that queue is full. The copy then
+    /// gets no acknowledgement, and reports the entry again.
     fn pass_on_forgotten(&mut self, user: &BareJid, value: Affiliation) -> bool {
         if self.room.info.shares().active_source().is_none_or(|source| source.forgotten.len() >= MAX_INVITATIONS) {
             return false;
